@@ -142,22 +142,47 @@ func (ro *roster) checkPrimaries(ctx context.Context, asked []agents.Configured,
 		}
 		if why != "" {
 			unkept = append(unkept, a.Name)
-			checks = append(checks, Check{Name: "primary", Status: CheckWarning,
-				Detail: fmt.Sprintf("PostgreSQL of %s may take NO WRITES while etcd is away: %s", a.Name, why)})
+			checks = append(checks, warnOfPrimary(a.Name, why))
 		}
 	}
 	return checks, unkept, context.Cause(ctx)
 }
 
-// planPrimaries adds to the plan of a live drill which primaries cannot be kept.
-func (ro *roster) planPrimaries(ctx context.Context, plan *Plan) error {
-	if plan.Live == nil {
-		return nil
+// primaryCheck names the warnings of primaries that may step down.
+const primaryCheck = "primary"
+
+func warnOfPrimary(agent, why string) Check {
+	return Check{Name: primaryCheck, Status: CheckWarning,
+		Detail: fmt.Sprintf("PostgreSQL of %s may take NO WRITES while etcd is away: %s", agent, why)}
+}
+
+// checkDemotions warns of the primaries that still run, and may step down during a restore. Many share one warning.
+func checkDemotions(asked []agents.Configured, gate map[string]agents.Baseline, source agents.Reader) (checks []Check) {
+	var names []string
+	for _, a := range asked {
+		if e, ok := a.Agent.(elector); ok {
+			if why := e.Readiness(gate[a.Name], source).Demotion; why != "" {
+				names, checks = append(names, a.Name), append(checks, warnOfPrimary(a.Name, why))
+			}
+		}
 	}
-	checks, unkept, err := ro.checkPrimaries(ctx, ro.agentsOf(plan), plan.Gate)
+	if len(checks) > fewAgents {
+		return []Check{warnOfPrimary(nameSome(names), "Patroni may demote their primaries")}
+	}
+	return checks
+}
+
+// planPrimaries adds to the plan which primaries may step down while etcd is away.
+func (ro *roster) planPrimaries(ctx context.Context, plan *Plan, source agents.Reader) (err error) {
+	var checks []Check
+	if plan.Live == nil {
+		checks = checkDemotions(ro.agentsOf(plan), plan.Gate, source)
+	} else {
+		checks, plan.Live.Unkept, err = ro.checkPrimaries(ctx, ro.agentsOf(plan), plan.Gate)
+	}
 	for _, c := range checks {
 		ro.warnIfUnseen(c.Detail)
 	}
-	plan.Checks, plan.Live.Unkept = append(plan.Checks, checks...), unkept
+	plan.Checks = append(plan.Checks, checks...)
 	return err
 }

@@ -259,7 +259,7 @@ func (pl *planner) checkDatabase(ctx context.Context, plan *Plan, g *groundwork,
 		return found, err
 	}
 	plan.Checks = append(plan.Checks, pl.roster.checkSettings(plan)...)
-	if err := pl.roster.planPrimaries(ctx, plan); err != nil {
+	if err := pl.roster.planPrimaries(ctx, plan, p.index); err != nil {
 		return found, err
 	}
 	if found.unfit, err = pl.compareControlPlane(ctx, plan, g, p.path, report); err != nil {

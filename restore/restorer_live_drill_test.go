@@ -2,14 +2,18 @@ package restore_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/agents/leased"
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/history/readiness"
+	"github.com/requorum/requorum/internal/k8s/roles"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -21,6 +25,10 @@ type keptAgent struct {
 }
 
 func (k *keptAgent) WhyNotKept(context.Context, agents.Restored) string { return k.whyNot }
+
+func (k *keptAgent) Readiness(agents.Baseline, agents.Reader) roles.Answer {
+	return roles.Answer{Demotion: k.whyNot}
+}
 
 func (k *keptAgent) Keep(context.Context, agents.Restored) error {
 	k.isKept.Store(true)
@@ -89,6 +97,25 @@ func TestLiveLosesNoWrite(t *testing.T) {
 		t.Fatalf("%v: %+v", err, report)
 	}
 	b.audit(t)
+}
+
+func TestPlanOfRestoreWarnsOfDemotion(t *testing.T) {
+	t.Parallel()
+	b := newLiveBed(t)
+	b.agent.whyNot = "failsafe mode is off"
+	r, shown := b.restorer(nil, b.drill), ""
+	r.Confirm = func(_ context.Context, plan restore.Plan) (bool, error) {
+		shown = plan.Text()
+		return false, nil
+	}
+	if _, err := r.Run(t.Context()); !strings.Contains(shown, "NO WRITES while etcd is away: failsafe mode is off") {
+		t.Errorf("the plan does not warn: %v\n%s", err, shown)
+	}
+	ready := readiness.New("dcs", "", time.Now())
+	restore.Survey(t.Context(), r.Options, false, ready)
+	if found, err := json.Marshal(ready); err != nil || strings.Contains(string(found), "NO WRITES") {
+		t.Errorf("the warning must not count against readiness: %v\n%s", err, found)
+	}
 }
 
 func TestLiveFailure(t *testing.T) {

@@ -358,6 +358,9 @@ func placeOfSettings(service Service, f *Flags) string {
 // addChecks adds the checks of the plan, and the findings of the rules.
 func (s *survey) addChecks() {
 	for _, c := range s.plan.Checks {
+		if c.Name == primaryCheck { // it is no obstacle, and addAgents has the advice
+			continue
+		}
 		subject := readiness.Data
 		if c.Member != "" || c.Name == versionCheck {
 			subject = readiness.Hosts

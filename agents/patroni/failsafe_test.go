@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/agents/agentstest"
 )
 
 func TestFailsafeReturns(t *testing.T) {
@@ -85,6 +86,30 @@ func TestWhyNotKept(t *testing.T) {
 		scope, etcd := l.keeper()
 		if why := scope.WhyNotKept(t.Context(), etcd); !strings.Contains(why, want) || (why == "") != (want == "") {
 			t.Errorf("got %q, want %q", why, want)
+		}
+	}
+}
+
+func TestDemotionIsForeseen(t *testing.T) {
+	const on, off = `{"failsafe_mode":true}`, `{"retry_timeout":7}`
+	for name, test := range map[string]struct {
+		config string // of the nodes; the backup has failsafe mode on
+		change func(*lab)
+		want   string
+	}{
+		"failsafe mode":    {on, func(*lab) {}, ""},
+		"no failsafe mode": {off, func(*lab) {}, "7 s (retry_timeout), because failsafe mode is off"},
+		"a silent node":    {on, func(l *lab) { l.nodes[1].server.Close() }, "does not answer"},
+		"demoted already":  {off, func(l *lab) { l.nodes[0].role = "replica" }, ""},
+	} {
+		l, backup := newLab(t, 2, "4.1.4"), agentstest.NewBackup().Put(dir+"config", on, 0)
+		l.nodes[0].config, l.nodes[1].config = test.config, test.config
+		test.change(l)
+		scope, _ := l.keeper()
+		gate, err := scope.Gate(t.Context(), agents.Known{Keys: backup.Keys})
+		got := scope.Readiness(gate, backup).Demotion
+		if err != nil || !strings.Contains(got, test.want) || (got == "") != (test.want == "") {
+			t.Errorf("%s: got %q, want %q: %v", name, got, test.want, err)
 		}
 	}
 }

@@ -94,6 +94,9 @@ type baseline struct {
 	Remembers bool              `json:"remembers,omitempty"` // a node still answered with its settings
 	Settings  string            `json:"settings,omitempty"`  // their digest
 	TTL       time.Duration     `json:"ttl,omitempty"`
+	// HasFailsafe reports that the settings have failsafe mode on.
+	HasFailsafe  bool          `json:"failsafe_mode,omitempty"`
+	RetryTimeout time.Duration `json:"retry_timeout,omitempty"`
 	// Listed reports that a node has named the members of a scope that was not held, so no successor is unknown.
 	Listed bool `json:"listed,omitempty"`
 	// Earlier is the hold of another run in which the scope was. No node was promoted since that began.
@@ -310,6 +313,11 @@ func (a *Scope) findNodes(ctx context.Context, s *scope, marks []mark) (
 	wait.Wait()
 	known = baseline{Holds: true, Then: s.lastPromotion(), Remembers: now.config != nil, TTL: s.config.ttl(),
 		Keyless: s.config == nil, Settings: digestOf(now.config), Names: map[string]string{}, Marks: marks}
+	settings := s.config
+	if known.Remembers {
+		settings = parseConfig(now.config)
+	}
+	known.HasFailsafe, known.RetryTimeout = settings.isOn(failsafeSetting), settings.seconds("retry_timeout", 10)
 	known.noticeFork(now.history, answers)
 	if h, held := holdOf(now.config); held {
 		known.Earlier = &h

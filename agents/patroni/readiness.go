@@ -1,6 +1,8 @@
 package patroni
 
 import (
+	"cmp"
+	"fmt"
 	"path"
 
 	"github.com/requorum/requorum/agents"
@@ -13,7 +15,26 @@ func (a *Scope) Readiness(gate agents.Baseline, kv agents.Reader) roles.Answer {
 	known, _ := parseBaseline(gate) // Gate has just written it
 	_, hasPrimary := known.primary()
 	return roles.Answer{Asked: len(known.Asked) > 0, Unused: known.Unused, HasLeader: hasPrimary,
-		Hardening: a.hardening(kv)}
+		Hardening: a.hardening(kv), Demotion: known.describeDemotion(gate.Missing)}
+}
+
+// describeDemotion returns when and why a primary that still runs steps down without etcd, or "". missing has the URLs
+// of the nodes that did not answer.
+func (b baseline) describeDemotion(missing []string) string {
+	primary, _ := b.primary()
+	var why string
+	switch {
+	case !primary.isPrimary() || primary.Paused:
+		return ""
+	case !b.HasFailsafe:
+		why = "failsafe mode is off"
+	case len(missing) > 0:
+		why = "failsafe mode needs " + cmp.Or(b.Names[missing[0]], missing[0]) + ", which does not answer"
+	default:
+		return ""
+	}
+	return fmt.Sprintf("Patroni may demote %s if etcd is away for more than %.0f s (retry_timeout), because %s",
+		primary.label(), b.RetryTimeout.Seconds(), why)
 }
 
 // hardening returns, for a person, the settings in kv that would make a loss of etcd less harmful for the scope.

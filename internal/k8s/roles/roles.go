@@ -7,6 +7,7 @@ type Answer struct {
 	Unused    bool     // no recent backup has a program, and none answers
 	HasLeader bool     // the primary is known, so that a restore can release it
 	Hardening []string // settings that would make a loss of etcd less harmful, for a person
+	Demotion  string   // when and why a primary that still runs would step down without etcd, for a person, or ""
 }
 
 // A Comparison is what they show of a state of etcd. If both texts are empty, they know nothing that is later.
