@@ -297,14 +297,15 @@ func (fl *fleet) findVersion(o *observation, src *databaseSource) (version strin
 // defect is etcd-io/etcd#17780, by which the revision can fall.
 func (o *observation) survivesKill() bool {
 	var versions []string
-	for _, s := range o.states {
-		if !s.Stopped() {
-			versions = append(versions, s.Version) // of the program, or empty
-		}
-	}
 	for _, s := range o.statuses {
 		if s.Err == nil {
 			versions = append(versions, s.Version)
+		}
+	}
+	haveAllAnswered := len(versions) == len(o.statuses) && len(versions) >= len(o.states)
+	for _, s := range o.states {
+		if !s.Stopped() && !haveAllAnswered {
+			versions = append(versions, s.Version) // of the program; empty for an image such as etcd:latest
 		}
 	}
 	hasDefect := func(v string) bool { return lessVersion(v, "3.4.32") || minor(v) == "3.5" && lessVersion(v, "3.5.14") }

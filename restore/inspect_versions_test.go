@@ -12,7 +12,8 @@ func TestOnlySoundVersionsAreKilled(t *testing.T) {
 		installed := observation{states: map[string]State{"a": {Active: true, Version: version}}}
 		upgraded := observation{states: map[string]State{"a": {Active: true, Version: "3.7.3"}},
 			statuses: []cluster.MemberStatus{{Version: version}}}
-		if installed.survivesKill() != want || upgraded.survivesKill() != want {
+		untagged := observation{states: map[string]State{"a": {Active: true}}, statuses: upgraded.statuses}
+		if installed.survivesKill() != want || untagged.survivesKill() != want || upgraded.survivesKill() != want {
 			t.Errorf("whether etcd %q may be killed must be %v", version, want)
 		}
 	}

@@ -117,7 +117,7 @@ func (x *execution) membersToStop() []Placed {
 // stopAll stops all members, also after an error. Those that may be killed are stopped at the same time. The others
 // follow one after another, because a leader tries for 7 s to transfer its leadership to a follower that stops as well.
 func (x *execution) stopAll(ctx context.Context, members []Placed) error {
-	mayKill := func(m Placed) bool { return x.runs(m) && x.plan.survivesKill && m.Service.Systemd != "" }
+	mayKill := func(m Placed) bool { return x.runs(m) && x.plan.survivesKill && m.Service.hasQuickStop() }
 	needsFullStop := func(m Placed) bool { return x.runs(m) && !mayKill(m) }
 	together := slices.DeleteFunc(slices.Clone(members), needsFullStop)
 	err := each(ctx, together, func(ctx context.Context, _ int, m Placed) error {
@@ -191,21 +191,22 @@ func (x *execution) start(ctx context.Context) error {
 			x.noteEvent("%s was started by somebody else before its turn; it runs on its new data dir", name)
 		}
 	}
-	if err := x.startInTurn(ctx, x.targets()); err != nil {
+	if err := x.startInTurn(ctx, x.targets(), ActStart); err != nil {
 		return err
 	}
 	return x.spool.remove(x.plan.Run) // every member has its own; it takes a moment, which the members use
 }
 
-// startInTurn starts members as package turns does. Kubernetes decides the order of the pods of a StatefulSet.
-func (x *execution) startInTurn(ctx context.Context, members []Placed) error {
+// startInTurn applies an action that starts members, as package turns does. Kubernetes decides the order of the pods of
+// a StatefulSet.
+func (x *execution) startInTurn(ctx context.Context, members []Placed, start Action) error {
 	var queue []turns.Member
 	for _, m := range members {
 		if strings.HasPrefix(m.Host, kube.PodScheme) {
-			return x.applyTo(ctx, members, ActStart)
+			return x.applyTo(ctx, members, start)
 		}
 		queue = append(queue, turns.Member{
-			Start: func(ctx context.Context) error { return m.On.Apply(ctx, x.request(ActStart, m)) },
+			Start: func(ctx context.Context) error { return m.On.Apply(ctx, x.request(start, m)) },
 			Stage: func(ctx context.Context) turns.Stage {
 				s, _ := m.On.Inspect(ctx, InspectRequest{Member: m.Member, Turn: true}) // the start reports a lost host
 				return s.Turn

@@ -45,6 +45,8 @@ func (x restarter) allowAgain(ctx context.Context) error {
 		return x.keepDown(ctx)
 	case x.needsHold():
 		return x.rejoin(ctx, serving)
+	case x.stopsControlPlane(): // a kubelet starts an old member as soon as it may
+		return x.startInTurn(ctx, x.bestLogFirst(x.targets()), ActAllow)
 	}
 	return x.applyAll(ctx, ActAllow)
 }
@@ -99,10 +101,14 @@ func (x restarter) startAgain(ctx context.Context) (string, error) {
 	} else if x.needsHold() {
 		return "", nil
 	}
-	slices.SortStableFunc(ran, func(a, b Placed) int { // of two members that differ, etcd's check ends the later one
+	return "", x.startInTurn(ctx, x.bestLogFirst(ran), ActStart)
+}
+
+// bestLogFirst returns old members in the order of their start. Of two that differ, etcd's check ends the later one.
+func (x restarter) bestLogFirst(members []Placed) []Placed {
+	return slices.SortedStableFunc(slices.Values(members), func(a, b Placed) int {
 		return lineage.Log(x.plan.Disks[b.Name]).Compare(lineage.Log(x.plan.Disks[a.Name]))
 	})
-	return "", x.startInTurn(ctx, ran)
 }
 
 // noteUnstarted adds a note on the members that startAgain leaves alone.

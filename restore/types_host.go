@@ -122,7 +122,7 @@ type ApplyRequest struct {
 	TakeOver string `json:"take_over,omitempty"`
 	// Gone, with ActLock, is the token of an owner whose own machine has proven it gone: its lock counts as dead.
 	Gone string `json:"gone,omitempty"`
-	// MayKill, with ActStop, lets a systemd unit's etcd be killed soon after it was asked to end.
+	// MayKill, with ActStop, lets etcd be killed soon after systemd, a kubelet or Docker has asked it to end.
 	MayKill bool `json:"may_kill,omitempty"`
 	// File, in the place of an action, is written. That needs no lock.
 	File *files.File `json:"file,omitempty"`

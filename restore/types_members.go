@@ -67,6 +67,9 @@ type Service struct {
 	Pod *kube.MemberPod `json:"pod,omitempty"`
 }
 
+// hasQuickStop reports whether the service acts on [ApplyRequest].MayKill.
+func (s Service) hasQuickStop() bool { return s.Systemd != "" || s.StaticPod != "" || s.Docker != "" }
+
 // DefaultCommandTimeout bounds a service command that has no timeout of its own.
 const DefaultCommandTimeout = 90 * time.Second
 

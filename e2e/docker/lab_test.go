@@ -85,14 +85,20 @@ func newSite(t *testing.T) site {
 // up starts a file of testdata as the project "app", and writes the key greeting in one of its services.
 func (s site) up(file, service string) site {
 	s.Helper()
-	text, err := os.ReadFile(filepath.Join("testdata", file))
-	if err != nil {
-		s.Fatal(err)
-	}
-	s.write("compose.yaml", string(text))
+	s.copy(filepath.Join("testdata", file), "compose.yaml")
 	s.sh("docker compose up -d")
 	s.put(service, "hello")
 	return s
+}
+
+// copy puts a file of the repository into the site.
+func (s site) copy(path, name string) {
+	s.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		s.Fatal(err)
+	}
+	s.write(name, string(text))
 }
 
 func (s site) write(name, text string) {

@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -95,6 +96,22 @@ func TestStaticPods(t *testing.T) {
 		l.scale(t, 5)
 		n.run(t, "kubectl", "get", "configmap", "undone").Exits(t, command.ExitError, "NotFound")
 	})
+}
+
+// A stop waits for no watcher. The killed member keeps every acknowledged write, for a live drill and for a rollback.
+func TestQuickStopKeepsWrites(t *testing.T) {
+	need.Tier(t, need.Nightly)
+	l, n := newBackedUpLab(t, 1)
+	n.write(t, "ledger.sh", string(must(os.ReadFile("../ledger.sh"))))
+	n.sh(t, "ln $(ls -t /var/log/pods/*/etcd/*.log | head -1) /var/log/first-etcd") // the kubelet removes the log
+	t.Log(n.sh(t, `pki=/etc/kubernetes/pki/etcd
+		export ETCDCTL_CACERT=$pki/ca.crt ETCDCTL_CERT=$pki/peer.crt ETCDCTL_KEY=$pki/peer.key
+		ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 bash -e ledger.sh`))
+	if log := n.sh(t, "cat /var/log/first-etcd"); !strings.Contains(log, "closing etcd server") ||
+		strings.Contains(log, "closed etcd server") {
+		t.Errorf("etcd must be asked to end, and then be killed:\n%s", log)
+	}
+	l.scale(t, 2)
 }
 
 // An API server on a machine without a member is not stopped. Another label has the same effect here. This one also

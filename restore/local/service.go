@@ -27,6 +27,10 @@ type service interface {
 	forecast(ctx context.Context) startForecast
 }
 
+// killGrace is how long etcd gets to end by itself in a stop with mayKill. It would wait for its clients' streams,
+// although its raft log has each acknowledged write.
+const killGrace = 500 * time.Millisecond
+
 // A dirMaker is a service whose directories can be lost with all that is above them. Both methods leave what exists.
 type dirMaker interface {
 	// makeParents creates the directories above the data dir.

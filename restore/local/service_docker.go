@@ -143,6 +143,9 @@ func (d dockerContainer) stop(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
+	if d.mayKill {
+		return d.engine.StopWithin(ctx, d.name, killGrace)
+	}
 	return d.engine.Stop(ctx, d.name)
 }
 

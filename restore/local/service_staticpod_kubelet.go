@@ -56,7 +56,7 @@ func (s staticPod) awaitEnd(ctx context.Context) error {
 				"%s after its manifest was moved away: %s", patience, u)
 		}
 		for _, p := range u.processes {
-			if signal := stopSignal(p, pods, waited); signal != 0 && signal != sent[p.PID] {
+			if signal := s.stopSignal(p, pods, waited); signal != 0 && signal != sent[p.PID] {
 				sent[p.PID] = signal
 				_ = syscall.Kill(p.PID, signal) // a process that stays is reported above
 			}
@@ -68,12 +68,15 @@ func (s staticPod) awaitEnd(ctx context.Context) error {
 }
 
 // stopSignal returns the signal for a process of the pods or a user of the data dir, or 0. Only etcd has data to save.
-func stopSignal(p restore.Process, pods []restore.Process, waited time.Duration) syscall.Signal {
-	etcd := isEtcd(p.Command)
+func (s staticPod) stopSignal(p restore.Process, pods []restore.Process, waited time.Duration) syscall.Signal {
+	etcd, grace := isEtcd(p.Command), etcdGrace
+	if s.mayKill {
+		grace = kubeletNotice + killGrace
+	}
 	switch {
 	case waited < kubeletNotice, !etcd && !slices.Contains(pods, p), hasOtherNamespace(p.PID, "net"):
 		return 0
-	case etcd && waited < etcdGrace:
+	case etcd && waited < grace:
 		return syscall.SIGTERM
 	}
 	return syscall.SIGKILL

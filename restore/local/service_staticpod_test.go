@@ -289,8 +289,26 @@ func TestPodsEndWithoutKubelet(t *testing.T) {
 	if isAlive(etcd) || isAlive(server) || !isAlive(other) {
 		t.Errorf("alive: etcd %v, the API server %v, another etcd %v", isAlive(etcd), isAlive(server), isAlive(other))
 	}
-	if signal := stopSignal(restore.Process{Command: "tar"}, nil, time.Hour); signal != 0 {
-		t.Errorf("another reader of the data dir gets signal %d", signal)
+}
+
+func TestSignalsOfPodStop(t *testing.T) {
+	for _, test := range []struct {
+		program string
+		mayKill bool
+		waited  time.Duration
+		want    syscall.Signal
+	}{
+		{"tar", true, time.Hour, 0},
+		{"etcd", true, 0, 0},
+		{"etcd", true, time.Second, syscall.SIGTERM},
+		{"etcd", true, 2 * time.Second, syscall.SIGKILL},
+		{"etcd", false, 2 * time.Second, syscall.SIGTERM},
+		{"etcd", false, time.Minute, syscall.SIGKILL},
+	} {
+		s := staticPod{memberDirs: &memberDirs{mayKill: test.mayKill}}
+		if got := s.stopSignal(restore.Process{PID: os.Getpid(), Command: test.program}, nil, test.waited); got != test.want {
+			t.Errorf("%+v: got signal %d", test, got)
+		}
 	}
 }
 

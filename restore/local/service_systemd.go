@@ -37,8 +37,6 @@ const (
 	// proof judges that.
 	startTimeout = 20 * time.Second
 	startPoll    = 100 * time.Millisecond
-	// killGrace is how long an etcd that may be killed gets to end by itself.
-	killGrace = 500 * time.Millisecond
 	// cancelTimeout is how long a failed stop is retried.
 	cancelTimeout = 5 * time.Second
 )
@@ -266,8 +264,8 @@ func (s systemd) stop(ctx context.Context) error {
 	}
 }
 
-// killAfterGrace kills the unit's etcd once systemd has asked it to end. etcd would wait for its clients' streams,
-// and has each acknowledged write in its raft log. The unit's own stop commands are not cut short.
+// killAfterGrace kills the unit's etcd once systemd has asked it to end. The unit's own stop commands are not cut
+// short.
 func (s systemd) killAfterGrace(ctx context.Context) {
 	for clock.Sleep(ctx, killGrace) == nil {
 		unit, err := s.show(ctx, "SubState", "MainPID")

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"net/url"
 	"os"
 	"os/exec"
@@ -213,7 +214,16 @@ func (e *Engine) List(ctx context.Context) (all []Container, err error) {
 
 // Stop returns when a container has ended. A missing container counts as stopped.
 func (e *Engine) Stop(ctx context.Context, name string) error {
-	if _, err := e.run(ctx, "stop", "--", name); err != nil && !isAboutMissing(err) {
+	return e.stop(ctx, "--", name)
+}
+
+// StopWithin is [Engine.Stop] with another time until the kill than the container's own, rounded up to seconds.
+func (e *Engine) StopWithin(ctx context.Context, name string, grace time.Duration) error {
+	return e.stop(ctx, "-t", fmt.Sprint(math.Ceil(grace.Seconds())), "--", name)
+}
+
+func (e *Engine) stop(ctx context.Context, args ...string) error {
+	if _, err := e.run(ctx, append([]string{"stop"}, args...)...); err != nil && !isAboutMissing(err) {
 		return err
 	}
 	return nil
