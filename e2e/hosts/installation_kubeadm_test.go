@@ -8,8 +8,12 @@ import (
 )
 
 var kubernetesInstallations = []installation{
-	kubeadmOn("kubeadm on one node", 1),
-	kubeadmOn("kubeadm on three nodes", 3),
+	kubeadmOn("kubeadm on one node", 1, nil),
+	kubeadmOn("kubeadm on three nodes", 3, &speedTrial{
+		cert: "/etc/kubernetes/pki/etcd/peer.crt", key: "/etc/kubernetes/pki/etcd/peer.key", member: "h", user: "root",
+		stop:  "mkdir /root/away; mv /etc/kubernetes/manifests/* /root/away; while pidof -q etcd; do sleep 0.2; done",
+		start: "mv /root/away/* /etc/kubernetes/manifests; systemctl restart kubelet",
+	}),
 	kubespray,
 }
 
@@ -21,7 +25,7 @@ var (
 )
 
 // kubeadmOn returns a control plane whose etcd runs in static pods. Only containers have etcd in their PATH.
-func kubeadmOn(name string, hosts int) installation {
+func kubeadmOn(name string, hosts int, speed *speedTrial) installation {
 	return installation{
 		name: name, client: kubernetesClient, isInCI: hosts == 1,
 		hosts: hosts, system: debianRoot, install: installKubeadm,
@@ -30,7 +34,7 @@ func kubeadmOn(name string, hosts int) installation {
 			return withKubernetes(t, equipment{binds: map[string]string{"/mnt/bin/etcd": etcd}})
 		},
 		setUp:  instructions{"setup/kubeadm.md", kubernetesSetUp},
-		repair: kubernetesRepair,
+		repair: kubernetesRepair, speed: speed,
 	}
 }
 

@@ -19,6 +19,8 @@ var kubespray = installation{
 	equipment: func(t testing.TB) equipment { return withKubernetes(t, withEtcd(t, etcdtest.V35)) },
 	setUp:     instructions{"setup/kubespray.md", kubernetesSetUp},
 	repair:    kubernetesRepair,
+	speed: &speedTrial{cert: kubesprayEtcdCerts + "/admin-h1.pem", key: kubesprayEtcdCerts + "/admin-h1-key.pem",
+		member: "etcd", user: "root", stop: "systemctl stop etcd", start: "systemctl start etcd"},
 }
 
 const (

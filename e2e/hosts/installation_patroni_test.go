@@ -15,6 +15,7 @@ import (
 type patroniInstaller struct {
 	name   string
 	isInCI bool
+	speed  *speedTrial
 
 	etcdVersion, etcdProgram string
 	etcdData, postgresData   string
@@ -70,7 +71,7 @@ func (i patroniInstaller) installation() installation {
 		equipment: i.equipment, install: i.install,
 		setUp: instructions{"setup/patroni.md",
 			[]string{installPackage, exportLogin, "requorum init dcs --store " + minioStore + " --encrypt"}},
-		repair: plainRepair,
+		repair: plainRepair, speed: i.speed,
 	}
 }
 

@@ -27,6 +27,8 @@ type installation struct {
 
 	setUp  instructions
 	repair instructions // after the loss of all data dirs
+
+	speed *speedTrial // only in the tier nightly; can be nil
 }
 
 // A layout is a running installation. Its methods fail the test of its life.
@@ -71,6 +73,7 @@ func TestInstallations(t *testing.T) {
 	built := release(need.Provided(t, "REQUORUM_LAB_RELEASE"))
 	table := "| installation | client | set-up | all data dirs lost | all machines lost |\n" +
 		strings.Repeat("| --- ", 5) + "|\n"
+	speeds := ""
 	for _, i := range slices.Concat(kubernetesInstallations,
 		[]installation{autobase, pigsty, debianPackage, apisix, milvus}) {
 		t.Run(i.name, func(t *testing.T) {
@@ -78,10 +81,18 @@ func TestInstallations(t *testing.T) {
 				need.Tier(t, need.Nightly)
 			}
 			l := &life{scene: &scene{t: t, site: newSite(t, 0)}, installation: i, built: built}
-			if cells := l.play(); !t.Failed() {
+			watch := &stopwatch{life: l}
+			if need.Reaches(need.Nightly) {
+				watch.trial = i.speed
+			}
+			defer func() { speeds += watch.rows }()
+			if cells := l.play(watch); !t.Failed() {
 				table += fmt.Sprintf("| %s | %s | %s |\n", i.name, i.client, strings.Join(cells, " | "))
 			}
 		})
+	}
+	if speeds != "" {
+		table += "\n" + speedHeader + speeds
 	}
 	t.Log("\n" + table)
 }
@@ -108,7 +119,7 @@ func (e effort) String() string {
 }
 
 // play returns the cells of the installation in the table.
-func (l *life) play() (cells []string) {
+func (l *life) play(watch *stopwatch) (cells []string) {
 	i := l.installation
 	l.all = l.bootDebians(l.t, i.system(l.t), i.equipment(l.t), i.hosts)
 	l.t.Cleanup(l.logAfterFailure)
@@ -127,10 +138,11 @@ func (l *life) play() (cells []string) {
 	l.proveAll(running)
 
 	running.loseData()
-	l.follow(i.repair)
+	watch.timeRepair(func() { l.follow(i.repair) })
 	cells = append(cells, l.logOut())
 	l.awaitBackup()
 	l.proveAll(running)
+	watch.timeByHand(running)
 
 	reinstall(l.t, l.all...)
 	l.prepareMachines()
@@ -138,6 +150,7 @@ func (l *life) play() (cells []string) {
 	running.comeBack()
 	cells = append(cells, l.logOut())
 	l.proveAll(running)
+	watch.timeLastQuestion()
 	return cells
 }
 
@@ -264,6 +277,7 @@ func (l *life) proveAll(running layout) {
 	written := time.Now()
 	l.shell("for u in requorum requorum-readiness.timer; do systemctl is-enabled $u; systemctl is-active $u; done",
 		l.all[0])
+	l.await(func(command.Result) bool { return true }, "check", "dcs")
 	l.await(func(r command.Result) bool {
 		var checked struct {
 			Capture struct {
@@ -272,5 +286,5 @@ func (l *life) proveAll(running layout) {
 		}
 		r.Decode(l.t, &checked)
 		return checked.Capture.Until.After(written)
-	}, "check", "dcs", "-o", "json")
+	}, "check", "dcs", "--wait", "0", "-o", "json")
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
+const allowLiveDrills = `sed -i 's/^  dcs:.*/&\n    live_drills: allowed/' ` + packagedConfig
+
 // slowStart keeps etcd away for longer than Patroni's ttl. Without failsafe mode, the primary would step down.
 const slowStart = "/etc/systemd/system/etcd.service.d/slow.conf"
 
@@ -28,7 +30,7 @@ func TestLiveDrills(t *testing.T) {
 		t.Fatalf("DRILLS=%s: give a positive number", given)
 	}
 	s := newScene(t, incident{primary: "h2", prepare: (*scene).installPatroni4})
-	s.shell(`sed -i 's/^  dcs:.*/&\n    live_drills: allowed/' `+packagedConfig, s.all[0])
+	s.shell(allowLiveDrills, s.all[0])
 	before := s.describePrimary()
 	table := "| drill | seconds without etcd | lost writes in etcd | lost rows | failed transactions |\n" +
 		strings.Repeat("| --- ", 5) + "|\n"
@@ -63,8 +65,8 @@ func (s *scene) installPatroni4() {
 	s.shell("systemctl daemon-reload", s.all...)
 }
 
-// describePrimary returns what a drill must not change: the primary's address, start and timeline, and the settings.
-func (s *scene) describePrimary() string {
+// describeServer returns the primary's address, start and timeline.
+func (s *scene) describeServer() string {
 	var server string
 	until(s.t, "the primary to answer", func() bool {
 		var err error
@@ -72,13 +74,19 @@ func (s *scene) describePrimary() string {
 			"SELECT inet_server_addr(), pg_postmaster_start_time(), left(pg_walfile_name(pg_current_wal_lsn()), 8)")
 		return err == nil
 	})
+	return strings.TrimSpace(server)
+}
+
+// describePrimary returns what a drill must not change: the primary's server, and the settings.
+func (s *scene) describePrimary() string {
+	server := s.describeServer()
 	member, err := s.etcd.Get(s.t.Context(), "/service/main/members/"+s.primary.name)
 	if s.must(err); member.Count != 1 || strings.Contains(string(member.Kvs[0].Value), `"version":"3.`) {
 		s.t.Fatalf("no Patroni 4 is registered for the primary: %v", member.Kvs)
 	}
 	config, err := s.etcd.Get(s.t.Context(), "/service/main/config")
 	s.must(err)
-	return strings.TrimSpace(server) + " with " + strings.ReplaceAll(string(config.Kvs[0].Value), " ", "")
+	return server + " with " + strings.ReplaceAll(string(config.Kvs[0].Value), " ", "")
 }
 
 // drillUnderLoad runs the drill with this index, and returns its cells for the table.

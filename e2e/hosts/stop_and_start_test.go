@@ -13,7 +13,7 @@ import (
 func TestStopAndStartWithoutTimeouts(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, incident{})
-	s.shell(`sed -i 's/^  dcs:.*/&\n    live_drills: allowed/' `+packagedConfig, s.all[0])
+	s.shell(allowLiveDrills, s.all[0])
 	for _, h := range s.all {
 		s.override(h, "ETCD_FEATURE_GATES=InitialCorruptCheck=true", "ETCD_ELECTION_TIMEOUT=5000")
 		s.client(t, h.host).Watch(t.Context(), "/unchanged")

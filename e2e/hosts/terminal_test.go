@@ -19,6 +19,20 @@ var question = regexp.MustCompile(`Type (\w+) to continue: |(?:Is it true that )
 
 // converse runs a command on a terminal. It types the name of the cluster, and confirms the conditions that are true.
 func converse(t testing.TB, o command.Options, isTrue func(condition string) bool, args ...string) command.Result {
+	return answerQuestions(t, o, func(name, condition string) string {
+		switch {
+		case name != "":
+			return name
+		case isTrue(condition):
+			return "yes"
+		}
+		return "no"
+	}, args...)
+}
+
+// answerQuestions runs a command on a terminal. A question has either a name to type, or a condition to confirm.
+func answerQuestions(t testing.TB, o command.Options, answer func(name, condition string) string,
+	args ...string) command.Result {
 	keyboard, terminal := command.OpenTerminal(t)
 	o.Through = append([]string{"sh", "-c", `exec "$@" <"$0"`, terminal}, o.Through...)
 	c := command.Start(t, o, args...)
@@ -29,14 +43,7 @@ func converse(t testing.TB, o command.Options, isTrue func(condition string) boo
 		case <-time.After(50 * time.Millisecond):
 		}
 		for _, asked := range question.FindAllStringSubmatch(c.Stderr.String(), -1)[answered:] {
-			switch name, condition := asked[1], asked[2]; {
-			case name != "":
-				fmt.Fprintln(keyboard, name)
-			case isTrue(condition):
-				fmt.Fprintln(keyboard, "yes")
-			default:
-				fmt.Fprintln(keyboard, "no")
-			}
+			fmt.Fprintln(keyboard, answer(asked[1], asked[2]))
 			answered++
 		}
 	}

@@ -1,0 +1,204 @@
+package hosts
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// This file measures how long people and clients wait on an installation. Times are printed, and never asserted.
+
+const (
+	speedHeader = "| installation | measured | requorum | by hand | ratio | target |\n" +
+		"| --- | --- | --- | --- | --- | --- |\n"
+	quarterOfByHand = "0.25 × by hand"
+	oneTimeout      = "15 s: one connect timeout, and 5 s"
+)
+
+// A speedTrial is what is measured on an installation of three members.
+type speedTrial struct {
+	// hasPatroni selects the outages of a cluster with Patroni, instead of the repair of lost data dirs.
+	hasPatroni bool
+	cert, key  string // of a client of etcd, on the first machine
+
+	// A restore by hand needs these.
+	member      string // the name of a member without its number
+	user        string // of etcd
+	stop, start string // scripts
+}
+
+// A stopwatch measures one life. Without a trial, it measures nothing.
+type stopwatch struct {
+	*life
+	trial    *speedTrial
+	compared time.Duration // of requorum, for the comparison with a restore by hand
+	rows     string
+}
+
+func (w *stopwatch) addRow(what string, took, byHand time.Duration, target string) {
+	comparison := "|"
+	if byHand > 0 {
+		comparison = fmt.Sprintf("%.1f s | %.2f", byHand.Seconds(), took.Seconds()/byHand.Seconds())
+	}
+	row := fmt.Sprintf("| %s | %s | %.1f s | %s | %s |\n", w.installation.name, what, took.Seconds(), comparison, target)
+	w.t.Log(row)
+	w.rows += row
+}
+
+// timeRepair runs the repair of lost data dirs. With Patroni, it then times other outages, from which etcd returns.
+func (w *stopwatch) timeRepair(repair func()) {
+	switch {
+	case w.trial == nil:
+		repair()
+	case w.trial.hasPatroni:
+		repair()
+		w.shell(allowLiveDrills+"; systemctl reload requorum", w.all[0])
+		w.compared = w.timeCommand("restore", "dcs", "--at", "latest", "--replace-healthy", "dcs")
+		w.addRow("live drill: time without etcd", w.timeCommand("drill", "dcs", "--live"), 0, "10 s: retry_timeout")
+		w.timeSilentStore()
+	default:
+		w.compared = w.timeOutage(repair)
+	}
+}
+
+// timeCommand returns for how long a command takes etcd away. Patroni must keep its primary and timeline.
+func (w *stopwatch) timeCommand(args ...string) time.Duration {
+	before := w.describeServer()
+	took := w.timeOutage(func() { w.t.Log(w.requorum(append(args, "-v")...).Exits(w.t, command.ExitOK)) })
+	if after := w.describeServer(); after != before {
+		w.t.Errorf("the primary was %s, and after the %s it is %s", before, args[0], after)
+	}
+	return took
+}
+
+// timeSilentStore repairs a member that is only stopped, while no packet of the store arrives.
+func (w *stopwatch) timeSilentStore() {
+	_, port, _ := net.SplitHostPort(s3Address)
+	rule := func(verb string) { ip(w.t, "-n", w.desk, "rule", verb, "ipproto", "tcp", "sport", port, "blackhole") }
+	w.shell(stopEtcd, w.all[2])
+	serves := w.newHealthProbe()
+	until(w.t, "the other members to have a leader", func() bool { return serves(w.all[0]) })
+	rule("add")
+	took := w.timeOutage(func() {
+		w.t.Log(w.requorum("repair", "dcs"))
+		w.shell("pidof etcd", w.all[2])
+	})
+	rule("delete")
+	w.addRow("a silent store, where a start is enough: until the member serves", took, 0, oneTimeout)
+}
+
+// timeByHand restores with etcd's own tools, on all hosts at once. The machines are of no use afterwards.
+func (w *stopwatch) timeByHand(running layout) {
+	if w.trial == nil {
+		return
+	}
+	const snapshot = "/root/snapshot.db"
+	w.requorum("export", "dcs", "-f", snapshot).Exits(w.t, command.ExitOK)
+	// The store must not learn of the cluster that follows.
+	w.shell("systemctl stop requorum-readiness.timer; systemctl kill --signal=STOP requorum", w.all[0])
+	var peers []string
+	for n, h := range w.all {
+		peers = append(peers, fmt.Sprintf("%s%d=https://%s:2380", w.trial.member, n+1, h.addr))
+		h.file(w.t, snapshot, w.all[0].read(w.t, snapshot), 0o600)
+		must(w.t, "cp", etcdtest.Binary(w.t, "etcdutl", etcdtest.Latest), h.disk("root", "/root"))
+	}
+	what := "replacing an etcd that serves clients: stop and start"
+	if !w.trial.hasPatroni {
+		what = "all data dirs lost: until etcd serves"
+		running.loseData()
+	}
+	restore := fmt.Sprintf(`rm -rf %[1]s
+		/root/etcdutl snapshot restore %[2]s --data-dir %[1]s --initial-cluster %[3]s \
+			--name "${1%%=*}" --initial-advertise-peer-urls "${1#*=}"
+		chown -R %[4]s: %[1]s`, debianData, snapshot, strings.Join(peers, ","), w.trial.user)
+	byHand := w.timeOutage(func() {
+		for _, script := range []string{w.trial.stop, restore, w.trial.start} {
+			var started []*command.Command
+			for n, h := range w.all {
+				started = append(started, command.Start(w.t, h.login(w.t), "bash", "-ec", script, "bash", peers[n]))
+			}
+			for _, c := range started {
+				c.Wait(w.t).Exits(w.t, command.ExitOK)
+			}
+		}
+	})
+	w.addRow(what, w.compared, byHand, quarterOfByHand)
+}
+
+// timeLastQuestion switches two machines off for good, and declines their repair at its last question.
+func (w *stopwatch) timeLastQuestion() {
+	if w.trial == nil || !w.trial.hasPatroni {
+		return
+	}
+	w.all[1].cut(w.t)
+	w.all[2].cut(w.t)
+	var took time.Duration
+	begun := time.Now()
+	r := answerQuestions(w.t, w.all[0].login(w.t, s3Login...), func(name, _ string) string {
+		if name == "" {
+			return "yes"
+		}
+		took = time.Since(begun)
+		return "no"
+	}, "requorum", "repair", "dcs")
+	if w.t.Log(r); took == 0 {
+		w.t.Fatal("repair has not asked for the name of the cluster")
+	}
+	w.addRow("two machines off: until the last question", took, 0, oneTimeout)
+}
+
+// timeOutage returns the longest time in which not all members serve, from the call of act until they serve after it.
+func (w *stopwatch) timeOutage(act func()) time.Duration {
+	serves := w.newHealthProbe()
+	acting, acted := context.WithCancel(w.t.Context())
+	defer acted()
+	outage := make(chan time.Duration, 1)
+	go func() {
+		longest, served := time.Duration(0), time.Now()
+		for tick := time.Tick(200 * time.Millisecond); w.t.Context().Err() == nil; <-tick {
+			isLast := acting.Err() != nil
+			if slices.ContainsFunc(w.all, func(h *debian) bool { return !serves(h) }) {
+				continue
+			}
+			if longest, served = max(longest, time.Since(served)), time.Now(); isLast {
+				outage <- longest
+				return
+			}
+		}
+	}()
+	act()
+	acted()
+	until(w.t, "all members to serve", func() bool { return len(outage) > 0 })
+	return <-outage
+}
+
+// newHealthProbe returns a function that reports whether a member has a quorum for a new client.
+func (w *stopwatch) newHealthProbe() func(*debian) bool {
+	pair, err := tls.LoadX509KeyPair(w.all[0].disk("root", w.trial.cert), w.all[0].disk("root", w.trial.key))
+	w.must(err)
+	client := http.Client{Timeout: time.Second, Transport: &http.Transport{
+		DisableKeepAlives: true,
+		DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return w.dial(ctx, address) },
+		TLSClientConfig:   &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true},
+	}}
+	return func(h *debian) bool {
+		request, err := http.NewRequestWithContext(w.t.Context(), http.MethodGet, "https://"+h.addr+":2379/health", nil)
+		if err != nil {
+			return false
+		}
+		response, err := client.Do(request)
+		if err != nil {
+			return false
+		}
+		defer response.Body.Close()
+		return response.StatusCode == http.StatusOK
+	}
+}
