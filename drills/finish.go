@@ -103,7 +103,7 @@ func checkDrillAge(r *Report, asked Asked) {
 func (c *Common) finish(ctx context.Context, r *Report, snap catalog.Snapshot, err error) (Report, error) {
 	r.Outcome = Proven
 	switch {
-	case errors.Is(err, ErrObjective):
+	case errors.Is(err, ErrObjective), errors.Is(err, restore.ErrPartly):
 		r.Outcome = Missed
 	case err != nil:
 		r.Outcome = Failed
@@ -129,6 +129,9 @@ func (c *Common) finish(ctx context.Context, r *Report, snap catalog.Snapshot, e
 		r.Notes = append(r.Notes, "the trend may be incomplete: "+trendErr.Error())
 	}
 	checkDrillAge(r, c.Asked)
+	if r.RTOSeconds > 0 {
+		r.RTOBasis, r.LastRestore = rtoBases[r.Kind], findRealRestore(ctx, c.Repository, r.Started)
+	}
 	r.Ended = c.Now().UTC()
 	r.Seconds = r.Ended.Sub(r.Started).Seconds()
 	drill := catalog.Drill{ID: r.ID, Time: r.Started}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/requorum/requorum/internal/k8s/application"
@@ -42,11 +43,14 @@ func RunLive(ctx context.Context, o LiveOptions) (Report, error) {
 		return l.report, restore.ErrDeclined
 	}
 	if err == nil {
-		err = l.runStep("objective", func() ([]string, error) { return checkObjectives(&l.report, l.Asked) })
+		err = l.judge()
 	}
 	l.report.Steps = l.steps
 	return l.finish(ctx, &l.report, l.snapshot(), err)
 }
+
+// finishStep is the failed step of a live drill whose restore is partly done.
+const finishStep = "finish"
 
 // live is a running drill on the real members.
 type live struct {
@@ -116,8 +120,19 @@ func (l *live) restoreMembers(ctx context.Context) error {
 		return stepErr
 	}
 	l.report.RTOSeconds = report.RTOSeconds
-	if err != nil {
-		l.report.Notes = append(l.report.Notes, err.Error())
-	}
 	return nil
+}
+
+// judge returns an error if a proven restore has left work to a person, or else if it has missed an objective.
+func (l *live) judge() error {
+	missed := l.runStep("objective", func() ([]string, error) { return checkObjectives(&l.report, l.Asked) })
+	left := l.report.Restore.Partly
+	if len(left) == 0 {
+		return missed
+	}
+	l.report.Notes = slices.DeleteFunc(l.report.Notes, func(note string) bool { return slices.Contains(left, note) })
+	return l.runStep(finishStep, func() ([]string, error) {
+		return nil, &mismatch{err: restore.ErrPartly, expected: "nothing left to do", found: strings.Join(left, "; "),
+			try: "etcd is restored, so do not repeat the drill; correct only what was found"}
+	})
 }

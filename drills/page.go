@@ -65,6 +65,9 @@ func (v view) Headline() string {
 	case Proven:
 		return "Restore proven"
 	case Missed:
+		if v.past().Failed == finishStep {
+			return "Restore proven, but only partly done"
+		}
 		return "Restore proven, an objective was missed"
 	}
 	return "Drill failed"
@@ -118,6 +121,8 @@ func (v view) Tiles() []tile {
 	rto := v.objectiveTile("rto", "Restore time (RTO)", v.RTOSeconds)
 	if v.RTOSeconds == 0 {
 		rto.Value = "not proven"
+	} else if v.RTOBasis != "" {
+		rto.Detail += "; " + v.LastRestore.Text()
 	}
 	loss := v.objectiveTile("rpo", "Data loss (RPO)", v.RPOSeconds)
 	if v.LossSeconds > 0 {

@@ -154,6 +154,9 @@ func (c QuarterCluster) Text() string {
 	case AllProven:
 		return "restore proven"
 	case ProvenMissed:
+		if c.Last().Failed == finishStep {
+			return "restore proven, partly done"
+		}
 		return "restore proven, objective missed"
 	case NotProven:
 		step := safetext.Step(c.Drills[len(c.Drills)-1].Failed)

@@ -32,7 +32,7 @@ type Outcome string
 // The outcomes, as in the records of runs.
 const (
 	Proven Outcome = "ok"
-	Missed Outcome = "partly" // the restore is proven, but an objective was missed
+	Missed Outcome = "partly" // the restore is proven, but an objective was missed, or a live drill left work
 	Failed Outcome = catalog.DrillFailed
 )
 
@@ -66,6 +66,11 @@ type Report struct {
 	RTOSeconds     float64     `json:"rto_seconds"`     // from the start of the restore to proven agents, or 0
 	HealthySeconds float64     `json:"healthy_seconds"` // from the start of the restore to a proven etcd
 	Objectives     []Objective `json:"objectives"`
+
+	// RTOBasis is what RTOSeconds covers. It is empty without an RTO, and in reports of earlier versions.
+	RTOBasis string `json:"rto_basis,omitempty"`
+	// LastRestore is the last real restore or live drill before this drill. It is nil if that is unknown.
+	LastRestore *realRestore `json:"last_real_restore,omitempty"`
 
 	// Readiness states the data, the real hosts and the real clients apart. OK and Outcome do not depend on it. It is
 	// nil in reports of earlier versions.

@@ -40,6 +40,7 @@ var stepTexts = map[string]struct{ does, expected string }{
 	proofStep: {"check the captured changes, and compare them with the backups",
 		"intact changes that lead from one backup to the next, and to the newest captured revision"},
 	"objective": {"compare the measured times with the objectives", "no error"},
+	finishStep:  {"check that the restore has left nothing to do", "no error"},
 	"teardown":  {"take the sandbox down", "nothing left behind"},
 }
 

@@ -511,6 +511,10 @@ func TestDrillLive(t *testing.T) {
 	if len(s.reports("html")) != 1 {
 		t.Error("the report is not stored")
 	}
+	if next := s.drill(command.ExitOK).LastRestore; r.LastRestore.Run != "" || !next.IsLiveDrill ||
+		next.RTOSeconds != r.RTOSeconds {
+		t.Errorf("the last real restore was %+v for the live drill, and is %+v after it", r.LastRestore, next)
+	}
 	s.run("rollback", "dcs", r.Restore.Run, "--yes", "--discard-writes").Exits(t, command.ExitOK)
 	etcdtest.MustEqual(t, rows, s.rows())
 }

@@ -39,6 +39,7 @@ var stepTitles = map[string]string{
 	"resume":    "start Kubernetes",
 	"agents":    "wait for the clients",
 	"end":       "record the restore",
+	"finish":    "finish the drill",
 	"failover":  "test a failover",
 	"untouched": "open the backup",
 	"content":   "compare all keys",

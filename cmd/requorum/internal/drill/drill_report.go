@@ -18,6 +18,9 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
+// objectiveStep is the failed step of a drill that has only missed an objective.
+const objectiveStep = "objective"
+
 // drillWriter writes the report of a drill for a person.
 type drillWriter struct {
 	drills.Report
@@ -31,6 +34,9 @@ func showDrill(t *wiring.Target, r drills.Report) {
 		drills.Proven: "restore proven", drills.Missed: "restore proven, AN OBJECTIVE WAS MISSED",
 		drills.Failed: "FAILED",
 	}[r.Outcome]
+	if r.Outcome == drills.Missed && r.Failure != nil && r.Failure.Step != objectiveStep {
+		verdict = "restore proven, ONLY PARTLY DONE"
+	}
 	if ready := r.Readiness; r.Outcome.Restored() && ready.HasFailed() {
 		verdict = strings.Replace(verdict, "restore proven", "data restored", 1) + ", but " + ready.Verdict()
 	}
@@ -181,6 +187,10 @@ func (w drillWriter) objectives() {
 			w.line("  %-9s %s, met (objective: %s)", o.Name, cli.FormatSeconds(o.Measured), cli.FormatSeconds(o.Asked))
 		default:
 			w.line("  %-9s %s, MISSED (objective: %s)", o.Name, cli.FormatSeconds(o.Measured), cli.FormatSeconds(o.Asked))
+		}
+		if o.Name == "rto" && w.RTOBasis != "" {
+			w.line("    covers %s", w.RTOBasis)
+			w.line("    %s", w.LastRestore.Text())
 		}
 	}
 }

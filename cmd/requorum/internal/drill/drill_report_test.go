@@ -47,3 +47,11 @@ func TestLongObjectivesAreNotInSeconds(t *testing.T) {
 		}
 	}
 }
+
+func TestPartlyDoneIsNoMissedObjective(t *testing.T) {
+	var out strings.Builder
+	showDrill(printingTo(&out), drills.Report{Outcome: drills.Missed, Failure: &drills.Failure{Step: "finish"}})
+	if !strings.Contains(out.String(), "restore proven, ONLY PARTLY DONE") {
+		t.Errorf("the result is wrong:\n%s", out.String())
+	}
+}

@@ -62,7 +62,7 @@ func DrillWork(t *wiring.Target) daemon.Work {
 			return clock.Seconds(s).Round(100 * time.Millisecond)
 		}
 		return daemon.Report{News: fmt.Sprintf(
-			"drill %s proved that backup %s of %s restores: RTO %s, RPO %s; %s; its report is %s; "+
+			"drill %s proved that backup %s of %s restores: RTO %s in a sandbox, RPO %s; %s; its report is %s; "+
 				"see: requorum drills %s",
 			report.ID, report.Source.ID, report.Source.Time.UTC().Format("2006-01-02 15:04 MST"),
 			seconds(report.RTOSeconds), seconds(report.RPOSeconds), report.Readiness.Summary(), report.Report,

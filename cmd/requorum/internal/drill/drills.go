@@ -110,8 +110,10 @@ func showDrills(a *cli.App, all []clusterDrills) error {
 			switch {
 			case d.Failed != "" && d.Outcome == drills.Failed:
 				outcome = "FAILED at " + nameStep(a, d.Failed)
-			case d.Outcome == drills.Missed:
+			case d.Failed == objectiveStep:
 				outcome = "objective missed"
+			case d.Outcome == drills.Missed:
+				outcome = "partly done"
 			}
 			rows = append(rows, []string{of.Cluster, d.ID, string(d.Kind), d.Started.Format(time.RFC3339), rto, trend,
 				catalog.Age(clock.Seconds(d.RPOSeconds)),
