@@ -166,8 +166,8 @@ func (i incident) play(t *testing.T) string {
 }
 
 var (
-	// waits matches the lines whose number depends on the speed of the machine.
-	waits = regexp.MustCompile(`(?m)^  waiting for .*\n(    \S.*\n)*`)
+	// waits matches the lines that only show what is waited for. Their number depends on the machine.
+	waits = regexp.MustCompile(`(?m)^(Asking|  waiting for) .*\n(    \S.*\n)*`)
 	// jargon matches the words of our own that need -v.
 	jargon = regexp.MustCompile(`\b(line|baseline|anew|went back|agents?|verdict|ghosts?|survivor|witness|ignore_slots)\b`)
 )

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -49,6 +50,19 @@ func TestCauseOfTheCaptureAlert(t *testing.T) {
 		alert := captureAlert{cluster: "dcs", patience: time.Minute}
 		if found := alert.judge(capture.Status{Stores: tc.stores}, time.Now()); found[0].Cause != tc.want {
 			t.Errorf("%s: the cause is %q, want %q", found[0].What, found[0].Cause, tc.want)
+		}
+	}
+}
+
+// After an outage, capture gets time to begin again before people are notified.
+func TestCaptureAlertFadesAfterAnOutage(t *testing.T) {
+	now, waits := time.Now(), errors.New("the changes wait for their first backup")
+	a := captureAlert{began: now.Add(-time.Hour), patience: time.Minute}
+	for i, obstacle := range []error{cluster.ErrUnreachable, waits, waits} {
+		now = now.Add(40 * time.Second)
+		found := a.judge(capture.Status{Stores: []capture.StoreStatus{{Name: "main", Obstacle: obstacle}}}, now)
+		if len(found) != 1 || found[0].Fading != (i == 1) {
+			t.Errorf("step %d: %+v", i, found)
 		}
 	}
 }

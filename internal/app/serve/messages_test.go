@@ -83,8 +83,9 @@ func TestMessages(t *testing.T) {
 		want string
 	}{
 		"an outage that ends as it is about to be sent": {observations{0: seen(lost), 30: fading, 60: {}}, ""},
-		"a live drill":    {observations{0: restoring, 100: {}}, ""},
-		"a repair":        {observations{0: seen(lost), 60: restoring, 160: {}}, "CRITICAL: dcs: lost\n|RECOVERED: dcs: lost\n|"},
+		"a live drill": {observations{0: restoring, 100: {}}, ""},
+		"a repair": {observations{0: seen(lost), 60: restoring, 160: {}},
+			"CRITICAL: dcs: lost\n|RECOVERED: dcs: lost\n|"},
 		"a run that dies": {observations{0: restoring, 120: seen(lost)}, "CRITICAL: dcs: lost\n|"},
 		"an empty etcd takes writes": {observations{0: empty("at 1"), 60: empty("at 2")},
 			"FIRST: dcs: copy it\nCRITICAL: dcs: at 1\n|"},

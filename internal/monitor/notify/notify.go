@@ -181,8 +181,9 @@ const maxNews = 20
 
 // New returns a notifier. Nothing is sent before Run.
 func New(o Options) *Notifier {
-	n := &Notifier{host: o.Host, sent: o.Sent, failing: o.Failing, log: o.Log, confirm: o.Confirm, paused: map[string]bool{},
-		failures: map[Receiver]Failure{}, open: map[key]*openProblem{}, replaced: make(chan struct{})}
+	n := &Notifier{host: o.Host, sent: o.Sent, failing: o.Failing, log: o.Log, confirm: o.Confirm,
+		failures: map[Receiver]Failure{}, open: map[key]*openProblem{}, paused: map[string]bool{},
+		replaced: make(chan struct{})}
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
 	}
