@@ -28,7 +28,7 @@ func (x reporter) outcome() (Report, error) {
 	switch {
 	case slices.ContainsFunc(x.verdicts, func(v agents.Verdict) bool { return v.Verdict == agents.DataLossSuspected }):
 		return report, &advice.Error{Err: suspectedLoss{}, Offer: advice.Of(advice.Choice{Command: x.command("check")}.
-			After("do not restore again; follow the advice below the line with NO"))}
+			After("do not restore again; follow the advice below the mark NO"))}
 	case !x.areAgentsBack():
 		return report, ErrAgents
 	case x.isLive && !x.plan.reverts() && x.plan.Live != nil && x.plan.Live.Failure != "":
