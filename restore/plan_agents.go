@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/k8s/roles"
 )
 
 // planAgents asks the agents for their state, and for the keys that they know better than the source does.
@@ -154,6 +155,11 @@ const primaryCheck = "primary"
 func warnOfPrimary(agent, why string) Check {
 	return Check{Name: primaryCheck, Status: CheckWarning,
 		Detail: fmt.Sprintf("PostgreSQL of %s may take NO WRITES while etcd is away: %s", agent, why)}
+}
+
+// An elector is an agent whose programs elect a primary.
+type elector interface {
+	Readiness(gate agents.Baseline, kv agents.Reader) roles.Answer
 }
 
 // checkDemotions warns of the primaries that still run, and may step down during a restore. Many share one warning.

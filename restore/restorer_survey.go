@@ -281,11 +281,6 @@ func isAboutLeases(r agents.Refusal) bool {
 	})
 }
 
-// An elector is an agent whose programs elect a primary.
-type elector interface {
-	Readiness(gate agents.Baseline, kv agents.Reader) roles.Answer
-}
-
 // addAgents adds what the real programs have answered, and how they could be hardened.
 func (s *survey) addAgents(p *preparedFile) {
 	correct := advice.CheckConfig().After("start what does not answer, or correct its address under agents")

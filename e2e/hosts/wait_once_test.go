@@ -23,7 +23,7 @@ func (d *desk) decide(t testing.TB, flags ...string) string {
 	}
 	r := d.run(t, append([]string{"-o", "json", "repair", "dcs", "--plan"}, flags...)...)
 	r.Decode(t, &report)
-	if !strings.HasPrefix(r.Stderr, "Asking etcd, the hosts of 3 members") || strings.Count(r.Stderr, "Asking") != 1 {
+	if !strings.HasPrefix(r.Stderr, "Asking etcd, its hosts") || strings.Count(r.Stderr, "Asking") != 1 {
 		t.Errorf("the first line, and only that, must say what is waited for:\n%s", r)
 	}
 	return fmt.Sprintf("exit code %d, %+v", r.Code, report)

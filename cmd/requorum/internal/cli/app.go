@@ -47,11 +47,9 @@ type App struct {
 
 // New returns the app for the arguments of a command line. Its streams replace control characters.
 func New(args []string, std Streams) *App {
-	_, isRemedy := std.Err.(*sessionStream)
 	std, session := joinSession(std)
 	std.Out, std.Err = &safetext.Writer{To: std.Out}, &safetext.Writer{To: std.Err}
-	return &App{Streams: std, call: call{Args: args, Began: Now()}, said: new(sync.Map), session: session,
-		IsRemedy: isRemedy}
+	return &App{Streams: std, call: call{Args: args, Began: Now()}, said: new(sync.Map), session: session}
 }
 
 // Attach gives the root command the global flags, and checks the command line before any command runs.

@@ -40,7 +40,7 @@ func drillLive(ctx context.Context, t *wiring.Target, f drillFlags) error {
 		return err
 	}
 	t.OutliveHangup(t.Spool().Dir, name)
-	t.SayAsking()
+	wiring.SayAsking(t)
 	o, err := liveOptions(ctx, t, t.Reporter)
 	if err != nil {
 		return err

@@ -59,11 +59,11 @@ func runCheck(ctx context.Context, env *wiring.Env, args []string, wait time.Dur
 		return cli.Usage("--wait %s: it cannot be negative", wait)
 	}
 	if cli.IsTerminal(safetext.Raw(env.Out)) { // a monitoring system reads the first line, also of both streams
-		t.SayAsking()
+		wiring.SayAsking(t)
 	}
 	ctx, end := wiring.WaitOnce(ctx)
 	defer end()
-	t.AskAhead(ctx)
+	wiring.AskAhead(ctx, t)
 	c, err := check.Run(ctx, t.CheckTarget(), wait)
 	if err != nil {
 		return err

@@ -97,8 +97,8 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 	}
 	ctx, end := wiring.WaitOnce(ctx)
 	defer end()
-	r.SayAsking()
-	r.AskAhead(ctx)
+	wiring.SayAsking(r.Target)
+	wiring.AskAhead(ctx, r.Target)
 	result, err := repair.Repair{
 		Gone: r.gone, Plan: r.plan,
 		Gather: r.gather, Show: r.showRemedy, Ask: r.askWhether, CheckGone: r.CheckGone, Apply: r.apply,

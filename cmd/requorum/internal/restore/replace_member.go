@@ -54,8 +54,8 @@ func runReplaceMember(ctx context.Context, env *wiring.Env, name, member string,
 	t.OutliveHangup(t.Spool().Dir, t.Cluster.Name)
 	ctx, end := wiring.WaitOnce(ctx)
 	defer end()
-	t.SayAsking()
-	t.AskAhead(ctx)
+	wiring.SayAsking(t)
+	wiring.AskAhead(ctx, t)
 	t.Narrate()
 	r, err := t.Restorer(ctx, f)
 	if err != nil {

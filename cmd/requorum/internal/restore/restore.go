@@ -88,8 +88,8 @@ func prepareRestore(ctx context.Context, env *wiring.Env, name string,
 	if err := t.Spool().Ready(0); err != nil {
 		return nil, nil, err
 	}
-	t.SayAsking()
-	t.AskAhead(ctx)
+	wiring.SayAsking(t)
+	wiring.AskAhead(ctx, t)
 	if err := t.ApplyGone(ctx, &f); err != nil {
 		return nil, nil, err
 	}

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/requorum/requorum/internal/sys/silence"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
 // WaitOnce returns a context in which a silent store or agent is waited for only once. The caller must call end.
@@ -20,8 +19,8 @@ func WaitOnce(ctx context.Context) (_ context.Context, end func()) {
 
 // AskAhead begins to wait for all machines, agents and stores at the same time, in a context of [WaitOnce].
 // DisconnectHosts ends that. Errors are reported by the steps that need the answers.
-func (t *Target) AskAhead(ctx context.Context) {
-	if t.lender != nil { // which has asked
+func AskAhead(ctx context.Context, t *Target) {
+	if t.IsRemedy { // its repair has asked
 		return
 	}
 	ctx, stop := context.WithCancel(ctx)
@@ -39,13 +38,13 @@ func (t *Target) AskAhead(ctx context.Context) {
 }
 
 // SayAsking prints what the command waits for first. A remedy prints nothing, because its repair has.
-func (t *Target) SayAsking() {
-	if t.lender != nil {
+func SayAsking(t *Target) {
+	if t.IsRemedy {
 		return
 	}
 	asked := []string{"etcd"}
 	if t.Restorable() {
-		asked = append(asked, "the hosts of "+catalog.Count(len(t.Cluster.Members), "member"))
+		asked = append(asked, "its hosts")
 	}
 	if len(t.Cluster.Scopes()) > 0 {
 		asked = append(asked, "Patroni")
