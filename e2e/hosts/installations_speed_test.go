@@ -103,7 +103,7 @@ func (w *stopwatch) timeByHand(running layout) {
 	const snapshot = "/root/snapshot.db"
 	w.requorum("export", "dcs", "-f", snapshot).Exits(w.t, command.ExitOK)
 	// The store must not learn of the cluster that follows.
-	w.shell("systemctl stop requorum-readiness.timer; systemctl kill --signal=STOP requorum", w.all[0])
+	w.shell("systemctl kill --kill-who=main -s KILL requorum; systemctl stop requorum requorum-readiness.timer", w.all[0])
 	var peers []string
 	for n, h := range w.all {
 		peers = append(peers, fmt.Sprintf("%s%d=https://%s:2380", w.trial.member, n+1, h.addr))
