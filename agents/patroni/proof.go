@@ -28,7 +28,7 @@ import (
 // not. The baseline includes what primaries had registered in the stored states that the gate was given; these also
 // count if nothing was restored. When ctx reaches its deadline, the present verdict is final. OK needs CONVERGED or
 // more. RECONNECTED is enough if only WAL is missing: an idle leader writes none, and its replicas stream and have the
-// same position.
+// same position. That verdict is final after idlePatience, and without a restore after half of that.
 //
 // Members that registered later are asked too. If no agent is expected and none registers for a while, the verdict is
 // UNKNOWN. After a restore, a replica that neither answers nor is registered is named, and fails nothing. Without a
@@ -77,7 +77,7 @@ func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 			return v, nil
 		}
 		if v.Unfinished == "" && (v.Verdict == agents.NoLoss || v.Verdict == agents.DataLossSuspected ||
-			v.Verdict == agents.Converged && !p.isComparable()) {
+			v.Verdict == agents.Converged && !p.isComparable() || v.OK && p.staysIdle()) {
 			return v, nil
 		}
 		select {
@@ -353,6 +353,18 @@ func (p *proof) isIdle() bool {
 		}
 	}
 	return true
+}
+
+// idlePatience is how long an idle leader is watched. PostgreSQL writes a record within 15 s after any other.
+const idlePatience = 20 * time.Second
+
+// staysIdle reports whether the scope has been idle for so long that only a client would make it write.
+func (p *proof) staysIdle() bool {
+	patience := idlePatience
+	if p.done.Revision == 0 { // no loss can be excluded, so WAL would prove little
+		patience /= 2
+	}
+	return p.isIdle() && p.now.at.Sub(p.held[converged].at) >= patience
 }
 
 // lossVerdict is the result of the search for a loss.

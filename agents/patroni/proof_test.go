@@ -491,3 +491,18 @@ func TestJoinedSince(t *testing.T) {
 		}
 	}
 }
+
+// A repair or a check of a database without writes must not wait for its deadline.
+func TestProofOfIdleScopeEnds(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3, "4.1.4")
+	l.do(func() {
+		for _, n := range l.nodes {
+			n.writes = false
+		}
+	})
+	proof := l.verify(baselineOf(t, nil, baseline{}), l.restored())
+	if r := <-proof.result; r.err != nil || !r.OK || r.Verdict.Verdict != agents.Reconnected {
+		t.Errorf("%+v, %v", r.Verdict, r.err)
+	}
+}
