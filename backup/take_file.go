@@ -58,8 +58,8 @@ func (r *backupRun) backUpFile(ctx context.Context) (Result, error) {
 		return Result{}, fmt.Errorf("read %s: %w", r.File, err)
 	}
 	defer f.file.Close()
-	r.correctTime(f.importedFile)
 	manifest := r.describeSnapshot(f.report)
+	manifest.Member.Undated = !r.correctTime(f.importedFile)
 	f.cluster = identity.Stored(manifest)
 	running := r.askRunning(ctx)
 	if err := r.refuseFile(f, running); err != nil {
@@ -82,7 +82,7 @@ func (r *backupRun) backUpFile(ctx context.Context) (Result, error) {
 }
 
 // correctTime dates a file back to the last heartbeat of Kubernetes in it, because a copy can have a new time.
-func (r *backupRun) correctTime(in *importedFile) {
+func (r *backupRun) correctTime(in *importedFile) (hasHeartbeat bool) {
 	var last time.Time
 	for _, prefix := range kube.HeartbeatPrefixes() {
 		for kv := range in.report.Index.Keys(prefix) {
@@ -99,6 +99,7 @@ func (r *backupRun) correctTime(in *importedFile) {
 			in.modified.UTC().Format(time.RFC3339), last.UTC().Format(time.RFC3339))
 		in.modified = last
 	}
+	return !last.IsZero()
 }
 
 // endBy returns gaps that end no later than the backup, whose time is known only after its check.

@@ -131,3 +131,21 @@ allow_tmpfs_spool: true
 	run("backup dcs --from-file restored.db").Exits(t, command.ExitOK, "a new history")
 	run("get dcs greeting --at latest").Exits(t, command.ExitOK, "again")
 }
+
+// Without a heartbeat of Kubernetes, a late copy of a snapshot cannot be told from a fresh one.
+func TestUndatedFileClaimsNoTime(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 2)
+	tool(t, etcdtest.Binary(t, "etcdctl", etcdtest.Latest), "--endpoints", s.endpoints[0], "snapshot", "save",
+		filepath.Join(s.dir, "late.db"))
+	s.put(3, 3)
+	s.run("backup", "dcs", "--from-file", "late.db").Exits(t, command.ExitOK, "nothing in the snapshot shows its time")
+	if r := s.drill(command.ExitOK); r.RPOSeconds > time.Hour.Seconds() {
+		t.Errorf("the drill counts %v s of lost writes", r.RPOSeconds)
+	}
+	s.lose()
+	plan := s.typed("requorum restore dcs --plan", command.ExitOK)
+	if !strings.Contains(plan, "Writes after revision 3 are lost") || strings.Contains(plan, " ago") {
+		t.Errorf("the plan takes the time of the file for that of the data:\n%s", plan)
+	}
+}

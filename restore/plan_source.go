@@ -103,6 +103,9 @@ func storedSource(from *state.Source) *databaseSource {
 	}
 	if m.Member != nil {
 		src.serverVersion = m.Member.ServerVersion
+		if m.Member.Undated && src.Captured == 0 {
+			src.Time, src.Note = time.Time{}, "its file was written at "+stamp(snap.Time)+olderData
+		}
 	}
 	for _, member := range m.Members {
 		if !member.Learner {

@@ -66,6 +66,8 @@ type Origin struct {
 	ServerVersion string `json:"server_version,omitempty"` // such as 3.5.35
 	// StorageVersion is empty before 3.6, and in a new cluster until its members have agreed on a cluster version.
 	StorageVersion string `json:"storage_version,omitempty"`
+	// Undated reports that the backup has the time of a file, because nothing in that file showed when it was taken.
+	Undated bool `json:"undated,omitempty"`
 }
 
 // Manifest makes a backup exist. It is written last.
