@@ -27,7 +27,8 @@ func TestRepairWithoutTerminal(t *testing.T) {
 	s.Kill(t)
 	s.run("repair", "--plan").Exits(t, command.ExitOK, "starts etcd")
 	s.run("repair").Exits(t, command.ExitUsage, "--yes")
-	s.run("repair", "--yes", "--gone", s.Members[0].Name).Exits(t, command.ExitRefused, "is not gone")
+	s.run("repair", "--yes", "--gone", s.Members[0].Name).Exits(t, command.ExitRefused, "is not gone",
+		"uses that machine")
 	if s.Members[0].Running() {
 		t.Fatal("etcd was started without a confirmation")
 	}

@@ -42,7 +42,8 @@ func (c Cluster) CheckGone(ctx context.Context, gone []string) error {
 		refusals = append(refusals, agents.Refusal{
 			What: "the machine of " + name + " is not gone: " + answers[name],
 			Risk: "its disk may have later writes, and its etcd or PostgreSQL may serve beside the new ones",
-		}.Offering(advice.After("power that machine off")))
+		}.Offering(advice.Run("repair", c.Name).Noting("uses that machine, if it is back"),
+			advice.After("power that machine off").OnlyIf("it must not return")))
 	}
 	return cmp.Or(context.Cause(ctx), agents.JoinRefusals(refusals))
 }

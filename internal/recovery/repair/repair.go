@@ -74,6 +74,8 @@ func (r Repair) Run(ctx context.Context) (result Result, err error) {
 		case err != nil || !isConfirmed:
 			result.Unanswered = true
 			continue
+		case c.Remedy.If != "" && len(result.Unseen) > 0 && r.hasStoreReturned(ctx, known, result):
+			delete(tried, keyOf(c))
 		case c.Kind == diagnosis.Unreachable:
 			known.Gone = slices.Concat(known.Gone, c.Members)
 			err = r.CheckGone(ctx, c.Members)
@@ -94,6 +96,12 @@ func (r Repair) Run(ctx context.Context) (result Result, err error) {
 	}
 	result.Uncompared = slices.Compact(slices.Sorted(slices.Values(append(uncompared, result.Uncompared...))))
 	return result, err
+}
+
+// hasStoreReturned reports whether more stores answer than before a question, which may then be needless.
+func (r Repair) hasStoreReturned(ctx context.Context, known Known, before Result) bool {
+	facts, err := r.Gather(ctx, known)
+	return err == nil && len(facts.Stores.Unseen) < len(before.Unseen) // the next step reports an interruption
 }
 
 // note records the starts of a remedy. Any other remedy can give the members new data, on which they have not failed.

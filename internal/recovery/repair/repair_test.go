@@ -54,3 +54,25 @@ func TestRun(t *testing.T) {
 		}
 	}
 }
+
+func TestStoreReturnsDuringQuestion(t *testing.T) {
+	facts := diagnosis.Facts{Members: []diagnosis.Member{{Name: "m1", Answer: diagnosis.Serves}},
+		Deletion: &decide.Deletion{}}
+	facts.Stores.Unseen = []string{"store main does not answer"}
+	result, err := Repair{
+		Gather: func(context.Context, Known) (diagnosis.Facts, error) { return facts, nil },
+		Show:   func(diagnosis.Cause) {},
+		Ask: func(context.Context, string) (bool, error) {
+			facts.Stores.Unseen = nil
+			return true, nil
+		},
+		CheckGone: func(context.Context, []string) error { return nil },
+		Apply: func(context.Context, diagnosis.Cause, Known) (map[string]string, error) {
+			facts.Deletion = nil
+			return map[string]string{}, nil
+		},
+	}.Run(t.Context())
+	if err != nil || len(result.Applied) != 1 || len(result.Uncompared) > 0 {
+		t.Errorf("the remedy has had the store: %+v, %v", result, err)
+	}
+}
