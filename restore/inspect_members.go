@@ -105,9 +105,14 @@ func (fl *fleet) noteLeaderless(ctx context.Context) {
 		return
 	}
 	defer func() { _ = c.Close() }() // only reads
-	asked := time.Now()
-	statuses, _ := c.Status(cluster.WithoutElectionWait(ctx))
-	if slices.ContainsFunc(statuses, lacksLeader) {
+	ctx, asked := cluster.WithoutElectionWait(ctx), time.Now()
+	var reading sync.WaitGroup
+	var noneServes bool // a member names a lost leader for up to two election timeouts
+	reading.Go(func() { noneServes = len(servingEndpoints(c.Health(ctx))) == 0 && ctx.Err() == nil })
+	statuses, _ := c.Status(ctx)
+	reading.Wait()
+	hasLostLeader := func(s cluster.MemberStatus) bool { return lacksLeader(s) || s.Err == nil && noneServes }
+	if slices.ContainsFunc(statuses, hasLostLeader) {
 		fl.leaderlessAt = cmp.Or(fl.leaderlessAt, asked)
 	}
 }
