@@ -152,7 +152,7 @@ func TestRebuiltAfterRestore(t *testing.T) {
 	s.rebuild(5)
 	fresh := s.backup()
 	alerts := strings.Join(fresh.Alerts, "\n")
-	if !strings.Contains(alerts, latest.ID) || !strings.Contains(alerts, "requorum restore dcs") ||
+	if !strings.Contains(alerts, latest.ID) || !strings.Contains(alerts, "requorum repair dcs") ||
 		fresh.Line == first.Line {
 		t.Fatalf("line %s after %s, alerts %q; want the advice to restore %s", fresh.Line, first.Line, alerts, latest.ID)
 	}

@@ -83,7 +83,9 @@ func (a *captureAlert) judge(s capture.Status, now time.Time) []problem.Problem 
 		a.behind = behind
 		a.what = fmt.Sprintf("a restore of %s from store %s may lack the changes since %s", a.cluster,
 			strings.Join(behind, " or "), since.UTC().Format(time.RFC3339))
-		if obstacle != nil {
+		if _, isDown := errors.AsType[*cluster.Unusable](obstacle); isDown && cause != "" { // which names the members
+			a.what += ": no member can be backed up"
+		} else if obstacle != nil {
 			a.what += ": " + obstacle.Error()
 		}
 	}
