@@ -26,10 +26,11 @@ func (a *App) addGlobalFlags(root *cobra.Command) {
 	flags.BoolVarP(&a.Verbose, "verbose", "v", false, "show every step and every check")
 }
 
-// AddPlan adds --plan and its other name, --dry-run.
+// AddPlan adds --plan and its other name, --dry-run. Neither switches the other off. It takes the PreRun of cmd.
 func AddPlan(cmd *cobra.Command, set *bool, usage string) {
-	cmd.Flags().BoolVar(set, "plan", false, usage)
-	cmd.Flags().BoolVar(set, "dry-run", false, "the same as --plan")
+	plan := cmd.Flags().Bool("plan", false, usage)
+	dryRun := cmd.Flags().Bool("dry-run", false, "the same as --plan")
+	cmd.PreRun = func(*cobra.Command, []string) { *set = *plan || *dryRun }
 }
 
 // MoreOutputs is the annotation of a command with further values of --output.
