@@ -63,6 +63,27 @@ func TestStoredFiles(t *testing.T) {
 	s.run("restore-files", "dcs", "--yes").Exits(t, command.ExitNothing)
 }
 
+// The backup after a restore on new machines has no CA, and a key that their installer has made.
+func TestFilesAfterEarlyRestore(t *testing.T) {
+	t.Parallel()
+	ca, key := filepath.Join(t.TempDir(), "ca.key"), filepath.Join(t.TempDir(), "secrets.yaml")
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: fmt.Sprintf("    files: [%s, %s]", ca, key)})
+	write(t, ca, []byte("old"))
+	write(t, key, []byte("old"))
+	s.put(1, 1)
+	s.backup()
+	s.lose()
+	if err := os.Remove(ca); err != nil {
+		t.Fatal(err)
+	}
+	write(t, key, []byte("new"))
+	s.restore()
+	s.run("restore-files", "dcs", "--yes").Exits(t, command.ExitOK, "the last backup before it", "2 of 2 files")
+	if string(read(t, ca)) != "old" || string(read(t, key)) != "old" {
+		t.Errorf("the files are %q and %q", read(t, ca), read(t, key))
+	}
+}
+
 func TestDrillTriesStoredKeys(t *testing.T) {
 	t.Parallel()
 	keys := filepath.Join(t.TempDir(), "keys.yaml")

@@ -106,6 +106,10 @@ func planFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlags) (*r
 	}
 	defer finder.Close()
 	snap := files.Nearest(finder.Snaps, point.Backup, point.Line, point.Revision)
+	if whole := files.BeforeRestore(ctx, repo, finder.Lines, finder.Snaps, snap); f.At == "" && whole.ID != snap.ID {
+		t.PrintNote("the backups since the restore lack files, so those of the last backup before it are used")
+		snap = whole
+	}
 	if _, err := finder.Resolve(ctx, state.Request{At: snap.ID, Whole: true, Installs: true}); err != nil {
 		return nil, err
 	}
