@@ -82,6 +82,13 @@ func TestFilesAfterEarlyRestore(t *testing.T) {
 	if string(read(t, ca)) != "old" || string(read(t, key)) != "old" {
 		t.Errorf("the files are %q and %q", read(t, ca), read(t, key))
 	}
+
+	s.put(2, 2)
+	before := s.backup()
+	s.lose()
+	write(t, ca, []byte("new"))
+	s.restore()
+	s.run("restore-files", "dcs", "--yes").Exits(t, command.ExitOK, "OTHER contents", "--at "+before.ID)
 }
 
 func TestDrillTriesStoredKeys(t *testing.T) {

@@ -62,29 +62,32 @@ func Nearest(all []catalog.Snapshot, base catalog.Snapshot, line string, revisio
 	return base
 }
 
-// BeforeRestore returns the last backup before the line of latest, if that backup has all files, and the line has
-// lacked some since it began. Then etcd was restored on machines without the files. Otherwise it returns latest.
-func BeforeRestore(ctx context.Context, backups Backups, lines []catalog.Line, all []catalog.Snapshot,
-	latest catalog.Snapshot) catalog.Snapshot {
+// BeforeRestore returns the last backup before the line of latest began, or the zero snapshot.
+func BeforeRestore(lines []catalog.Line, all []catalog.Snapshot, latest catalog.Snapshot) catalog.Snapshot {
 	i := slices.IndexFunc(lines, func(l catalog.Line) bool { return l.Line == latest.Line })
 	if i < 0 {
-		return latest
+		return catalog.Snapshot{}
 	}
+	return Nearest(all, catalog.Snapshot{}, lines[i].Parent, latest.Revision)
+}
+
+// AreMissingSince reports whether the backup before a restore has all files, and the line of latest has lacked some
+// since it began. Then etcd was restored on machines without the files.
+func AreMissingSince(ctx context.Context, backups Backups, all []catalog.Snapshot, before,
+	latest catalog.Snapshot) bool {
 	lacksFiles := func(s catalog.Snapshot) bool {
 		m, err := backups.Manifest(ctx, s)
 		return err == nil && len(m.MissingFiles) > 0
 	}
-	first, before := latest, Nearest(all, catalog.Snapshot{}, lines[i].Parent, latest.Revision)
+	first := latest
 	for _, s := range all {
 		if s.Line == latest.Line && s.Revision < first.Revision {
 			first = s
 		}
 	}
 	if before.ID == "" || !lacksFiles(latest) || !lacksFiles(first) {
-		return latest
+		return false
 	}
-	if m, err := backups.Manifest(ctx, before); err != nil || len(m.Files) == 0 || len(m.MissingFiles) > 0 {
-		return latest
-	}
-	return before
+	m, err := backups.Manifest(ctx, before)
+	return err == nil && len(m.Files) > 0 && len(m.MissingFiles) == 0
 }

@@ -22,6 +22,8 @@ func (w *Writer) Plan(p restore.Plan) {
 	switch {
 	case p.Replace != nil && p.Abandoned:
 		w.line("Abandon the replacement of member %s of %s", p.Replace.Member, p.Cluster)
+	case p.Replace != nil && len(p.Replace.Serving) == 0:
+		w.line("Replace member %s of %s, while no other member serves", p.Replace.Member, p.Cluster)
 	case p.Replace != nil:
 		w.line("Replace member %s of %s, while %s keep serving", p.Replace.Member, p.Cluster, join(p.Replace.Serving))
 		if old := p.Replace.OldName; old != "" {

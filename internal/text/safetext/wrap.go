@@ -10,8 +10,8 @@ import (
 const Width = 100
 
 // unbroken matches what must stay on one line, so that it can be pasted: a command up to the end of its clause, quoted
-// text, a flag with its value, or else a word.
-var unbroken = regexp.MustCompile("^ *(?:\\S*`[^`]*`\\S*" + `|"[^"]*"\S*|` +
+// text, a flag with its value, or else a word. The number of a step stays with what follows it.
+var unbroken = regexp.MustCompile("^ *(?:\\d\\. )?(?:\\S*`[^`]*`\\S*" + `|"[^"]*"\S*|` +
 	`((?:\S*requorum'?|etcdctl|etcdutl|systemctl|patronictl|helm upgrade|kubeadm reset|k3s server|rke2 server)` +
 	`(?: (?:'[^']*'|[^\s;,]|[;,]\S)+)+\S*)` +
 	`|--[a-z-]+ (?:'[^']*'|[^\s-])\S*|\S+)`)

@@ -8,7 +8,7 @@ import (
 
 func TestWrapKeepsWordsAndCommands(t *testing.T) {
 	for _, command := range []string{"/bin/requorum -c '/a; b.yaml' restore dcs --at b1", "`patronictl resume main`",
-		"--accept-unverified main", "etcdctl --endpoints a,b user add root", "kubeadm reset --skip-phases=a -f"} {
+		"--accept-unverified main", "etcdctl --endpoints a,b user add root", "1. kubeadm reset --skip-phases=a -f"} {
 		for words := range 50 {
 			text := "  risk:   " + strings.Repeat("née ", words) + command + "; " + strings.Repeat("and more ", 20) + "\n"
 			got := Wrap(text)

@@ -36,7 +36,7 @@ snapshot. It is refused if it is of another cluster, or not newer than the newes
 			case isFile && f.File == "":
 				return cli.Usage("--from-file is empty: name the snapshot")
 			case isFile && (f.Prove || dryRun):
-				return cli.Usage("--from-file takes neither --prove nor --dry-run; import --dry-run checks a file")
+				return cli.Usage("--from-file takes neither --prove nor --plan; import --plan checks a file")
 			}
 			return runBackup(cmd.Context(), env, from, strings.Join(args, ""), f, dryRun)
 		},

@@ -131,7 +131,7 @@ func showPlan(t *wiring.Target, plan restore.Plan, err error) error {
 	if plan.TargetRevision > 0 || plan.Replace != nil { // else planning has ended before it had a source
 		t.PrintPlan(t.Out, plan)
 	}
-	if err == nil && t.Brief != nil {
+	if err == nil && t.Brief != nil && !t.IsRemedy {
 		fmt.Fprint(t.Out, safetext.Wrap("Nothing was changed. To do it: "+t.Repeat(nil, "plan", "dry-run")+"\n"))
 	}
 	return err

@@ -1,9 +1,11 @@
 package restore
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -84,6 +86,9 @@ func runRestoreFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlag
 	} else {
 		fmt.Fprintf(t.Out, "%d of %s written\n", plan.Written, catalog.Count(len(plan.Files), "file"))
 	}
+	if f.Plan {
+		fmt.Fprintln(t.Out, "Nothing was changed.")
+	}
 	return err
 }
 
@@ -106,9 +111,8 @@ func planFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlags) (*r
 	}
 	defer finder.Close()
 	snap := files.Nearest(finder.Snaps, point.Backup, point.Line, point.Revision)
-	if whole := files.BeforeRestore(ctx, repo, finder.Lines, finder.Snaps, snap); f.At == "" && whole.ID != snap.ID {
-		t.PrintNote("the backups since the restore lack files, so those of the last backup before it are used")
-		snap = whole
+	if f.At == "" {
+		snap = mindRestore(ctx, t, repo, finder, snap)
 	}
 	if _, err := finder.Resolve(ctx, state.Request{At: snap.ID, Whole: true, Installs: true}); err != nil {
 		return nil, err
@@ -132,6 +136,23 @@ func planFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlags) (*r
 		Kubeadm: sync.OnceValues(func() (*kubeadm.Config, error) {
 			return restorefiles.ReadKubeadm(ctx, finder, point, stored)
 		})}.Plan(ctx)
+}
+
+// mindRestore returns the backup whose files are written by default. The backups after a restore on new machines have
+// the files of these machines. Only a person knows whether other contents are intended.
+func mindRestore(ctx context.Context, t *wiring.Target, backups files.Backups, finder *state.Finder,
+	latest catalog.Snapshot) catalog.Snapshot {
+	before := files.BeforeRestore(finder.Lines, finder.Snaps, latest)
+	if files.AreMissingSince(ctx, backups, finder.Snaps, before, latest) {
+		t.PrintNote("the backups since the restore lack files, so those of the last backup before it are used")
+		return before
+	}
+	old, _ := files.Load(ctx, backups, before) // what cannot be read cannot be offered
+	if now, _ := files.Load(ctx, backups, latest); len(old) > 0 && !maps.EqualFunc(old, now, bytes.Equal) {
+		t.PrintNote("warning: before the last restore, the files had OTHER contents. Unless you have changed them on "+
+			"purpose, write those: %s", safetext.Command("requorum", "restore-files", t.Cluster.Name, "--at", before.ID))
+	}
+	return latest
 }
 
 // placeFileMachines returns the machines that get the files.
