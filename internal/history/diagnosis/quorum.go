@@ -90,8 +90,8 @@ func (c *cluster) describeLossOfStart() string {
 	return "any later writes that only " + strings.Join(others, " or ") + " may have, which could not be compared"
 }
 
-// askIfStoresAreMissed adds a question to the remedy of a cause if a store is unseen, and the queue or the nodes of
-// Patroni suggest that it has more than the disks.
+// askIfStoresAreMissed adds a question to the remedy of a cause if a store is unseen, and the raft logs, the queue
+// or the nodes of Patroni suggest that it has more than the disks.
 func (c *cluster) askIfStoresAreMissed(cause Cause) Cause {
 	signs := c.findSignsOfLaterState()
 	if len(signs) == 0 || cause.Remedy == nil {
@@ -111,6 +111,9 @@ func (c *cluster) askIfStoresAreMissed(cause Cause) Cause {
 func (c *cluster) findSignsOfLaterState() (signs []string) {
 	if len(c.Stores.Unseen) == 0 || c.best == nil {
 		return nil
+	}
+	if !c.hasEnoughWitnesses() {
+		signs = append(signs, "the disks that are left may lack acknowledged writes")
 	}
 	queued := c.Stores.Queued[c.history]
 	switch d := c.bestDatabase(); {
