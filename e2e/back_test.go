@@ -15,6 +15,8 @@ import (
 	bolt "go.etcd.io/bbolt"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
@@ -275,8 +277,13 @@ func testServeRecords(t *testing.T, overtaken bool) {
 	await := s.serve()
 	await("went_back", false)
 	store := s.storeDir()
-	tool(t, "mv", store, store+".away")
-	s.file("store", "no directory")
+	swapStore := func() { // in one step, because serve creates a directory that is missing
+		if err := unix.Renameat2(unix.AT_FDCWD, store, unix.AT_FDCWD, store+".away", unix.RENAME_EXCHANGE); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.file("store.away", "no directory")
+	swapStore()
 	s.restartEmpty()
 	await("rebuilt", true)
 	seen := time.Now()
@@ -291,8 +298,7 @@ func testServeRecords(t *testing.T, overtaken bool) {
 		latest = s.backup()
 		s.configure()
 	}
-	tool(t, "rm", store)
-	tool(t, "mv", store+".away", store)
+	swapStore()
 	await("went_back", true)
 	s.critical("went_back")
 	s.backup()
