@@ -13,8 +13,8 @@ import (
 	"github.com/requorum/requorum/storage"
 )
 
-// WaitOnce returns opened with repeated attempts. After a listing has not reached the store, reads fail at once with
-// the same error, in all stores with this memory and name. Writes are always tried.
+// WaitOnce returns opened with repeated attempts. After a listing has not reached the store, requests fail at once
+// with the same error, in all stores with this memory and name.
 func WaitOnce(opened storage.Store, m *silence.Memory, name string) storage.Store {
 	return &store{Store: storage.Retry(opened, storage.RetryOptions{}), opened: opened, memory: m, name: "store " + name}
 }
@@ -59,6 +59,20 @@ func (s *store) Get(ctx context.Context, key string, offset int64) (io.ReadClose
 		return nil, err
 	}
 	return s.Store.Get(ctx, key, offset)
+}
+
+func (s *store) Put(ctx context.Context, key string, r io.Reader) (storage.Object, error) {
+	if err := s.memory.Err(s.name); err != nil {
+		return storage.Object{}, err
+	}
+	return s.Store.Put(ctx, key, r)
+}
+
+func (s *store) Delete(ctx context.Context, key string) error {
+	if err := s.memory.Err(s.name); err != nil {
+		return err
+	}
+	return s.Store.Delete(ctx, key)
 }
 
 func (s *store) Confirm(ctx context.Context, key string, want storage.Want) (string, error) {

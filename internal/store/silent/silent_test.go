@@ -50,8 +50,8 @@ func TestStoreIsWaitedForOnce(t *testing.T) {
 			t.Errorf("another store: %v", err)
 		}
 		s := WaitOnce(away, &m, "main")
-		if _, err := s.Put(ctx, "record", strings.NewReader("x")); err != nil {
-			t.Errorf("a write is not tried: %v", err)
+		if _, err := s.Put(ctx, "record", strings.NewReader("x")); !errors.Is(err, storage.ErrUnreachable) {
+			t.Errorf("a write would wait for the store again: %v", err)
 		}
 		time.Sleep(timeout + time.Second)
 		if err := knock(ctx, s, ""); err != nil {
