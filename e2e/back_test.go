@@ -14,7 +14,6 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
