@@ -2,9 +2,11 @@ package patroni
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -29,8 +31,12 @@ func rollBack(t *testing.T, serves bool) {
 	l := newLab(t, labOptions{})
 	l.writer.more(50)
 	l.backup()
+	before, _ := l.leader().ask("/patroni")
 	l.etcd.Kill(t) // the data dirs stay: there is something to roll back to
 	l.restore(agents.NoLoss)
+	// If Patroni has demoted the primary meanwhile, only the etcd that is rolled back has recorded who led next.
+	restored, _ := l.leader().ask("/patroni")
+	mayMissPrimary := !serves && restored.Timeline != before.Timeline
 	l.switchover("b")
 	l.writer.more(100)
 	if !serves {
@@ -45,8 +51,12 @@ func rollBack(t *testing.T, serves bool) {
 	}
 	l.unblock(planned)
 	result := begun.Wait(t).Exits(t, command.ExitOK)
-	if v := reported(t, result).verdict(t); v.Verdict != agents.NoLoss {
-		t.Errorf("verdict %s", v.Verdict)
+	want := agents.NoLoss
+	if mayMissPrimary && strings.Contains(result.Stdout, fmt.Sprint("the primary of timeline ", restored.Timeline)) {
+		want = agents.Converged
+	}
+	if v := reported(t, result).verdict(t); v.Verdict != want {
+		t.Errorf("verdict %s, want %s", v.Verdict, want)
 	}
 	l.writer.more(20)
 	l.accounted("b")
