@@ -20,7 +20,8 @@ const (
 	speedHeader = "| installation | measured | requorum | by hand | ratio | target |\n" +
 		"| --- | --- | --- | --- | --- | --- |\n"
 	quarterOfByHand = "0.25 × by hand"
-	oneTimeout      = "15 s: one connect timeout, and 5 s"
+	oneHostTimeout  = "15 s: the timeout of SSH, and 5 s"
+	oneStoreTimeout = "20 s: the timeout of a store, and 5 s"
 )
 
 // A speedTrial is what is measured on an installation of three members.
@@ -92,7 +93,7 @@ func (w *stopwatch) timeSilentStore() {
 		w.shell("pidof etcd", w.all[2])
 	})
 	rule("delete")
-	w.addRow("a silent store, where a start is enough: until the member serves", took, 0, oneTimeout)
+	w.addRow("a silent store, where a start is enough: until the member serves", took, 0, oneStoreTimeout)
 }
 
 // timeByHand restores with etcd's own tools, on all hosts at once. The machines are of no use afterwards.
@@ -152,7 +153,7 @@ func (w *stopwatch) timeLastQuestion() {
 	if w.t.Log(r); took == 0 {
 		w.t.Fatal("repair has not asked for the name of the cluster")
 	}
-	w.addRow("two machines off: until the last question", took, 0, oneTimeout)
+	w.addRow("two machines off: until the last question", took, 0, oneHostTimeout)
 }
 
 // timeOutage returns the longest time in which not all members serve, from the call of act until they serve after it.
