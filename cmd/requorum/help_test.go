@@ -63,7 +63,7 @@ func TestPlanIsDryRun(t *testing.T) {
 	var check func(*cobra.Command)
 	check = func(cmd *cobra.Command) {
 		plan, dryRun := cmd.Flag("plan"), cmd.Flag("dry-run")
-		if (plan == nil) != (dryRun == nil) || plan != nil && plan.Value != dryRun.Value {
+		if (plan == nil) != (dryRun == nil) || plan != nil && cmd.PreRun == nil { // see cli.AddPlan
 			t.Errorf("%s: --plan and --dry-run differ", cmd.CommandPath())
 		}
 		for _, sub := range cmd.Commands() {
