@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/hosts/docker"
+	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -93,10 +94,20 @@ func (d dockerContainer) lastRun(ctx context.Context) endedRun {
 	ctx, cancel := d.bound(ctx)
 	defer cancel()
 	c, _, err := d.inspect(ctx)
+	for err == nil && isJustRestarted(c) && clock.Sleep(ctx, startPoll) == nil {
+		c, _, err = d.inspect(ctx)
+	}
 	if err != nil || c.State.Running && !c.State.Restarting || c.State.FinishedAt.IsZero() {
 		return endedRun{}
 	}
 	return endedRun{Run: d.engine.LastRun(ctx, c), ended: c.State.FinishedAt}
+}
+
+// isJustRestarted reports whether a container runs for a moment between two crashes, or may. Docker shows how a run has
+// ended only until the next one begins.
+func isJustRestarted(c docker.Container) bool {
+	const crashesWithin = 5 * time.Second
+	return c.State.Running && !c.State.Restarting && c.RestartCount > 0 && time.Since(c.State.StartedAt) < crashesWithin
 }
 
 func (d dockerContainer) apply(ctx context.Context, a restore.Action) (err error) {
