@@ -16,14 +16,7 @@ import (
 func TestHealthyClusterOutOfReach(t *testing.T) {
 	t.Parallel()
 	need.Programs(t, "nft")
-	s := newSite(t, 3)
-	s.installProgram(t)
-	client := s.found(t, s.hosts...)
-	d := s.newDesk(t, "desk1", s.hosts...)
-	d.run(t, "backup", "dcs").Exits(t, command.ExitOK)
-	etcdtest.Put(t, client, "/orders/2", "paid after the backup")
-	want := s.rows(t, s.hosts...)
-	s.view = s.hosts[0].ns
+	s, d, want := newSiteAheadOfBackup(t)
 	processes := s.processes(t)
 	d.more = "    snapshot: {dial_timeout: 3s}" // for what cannot be reached at all
 	d.configure(t)
@@ -68,6 +61,21 @@ func TestHealthyClusterOutOfReach(t *testing.T) {
 		d.restore(t, command.ExitPartly, append(strings.Fields(fenced), "--without", "h2", "--without", "h3")...)
 		etcdtest.MustEqual(t, want, s.rows(t, h1))
 	})
+}
+
+// newSiteAheadOfBackup returns three members with a write that their backup lacks, and all their rows. The test reads
+// them from the first host, so it can change the desk's network.
+func newSiteAheadOfBackup(t *testing.T) (*site, *desk, []etcdtest.Row) {
+	t.Helper()
+	s := newSite(t, 3)
+	s.installProgram(t)
+	client := s.found(t, s.hosts...)
+	d := s.newDesk(t, "desk1", s.hosts...)
+	d.run(t, "backup", "dcs").Exits(t, command.ExitOK)
+	etcdtest.Put(t, client, "/orders/2", "paid after the backup")
+	rows := s.rows(t, s.hosts...)
+	s.view = s.hosts[0].ns
+	return s, d, rows
 }
 
 // processes are those of etcd on all hosts.

@@ -32,14 +32,7 @@ func (d *desk) decide(t testing.TB, flags ...string) string {
 // Two machines are silent, and the third is at the end of a slow link.
 func TestSlowIsNotDown(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 3)
-	s.installProgram(t)
-	client := s.found(t, s.hosts...)
-	d := s.newDesk(t, "desk1", s.hosts...)
-	d.run(t, "backup", "dcs").Exits(t, command.ExitOK)
-	etcdtest.Put(t, client, "/orders/2", "paid after the backup")
-	want := s.rows(t, s.hosts...)
-	s.view = s.hosts[0].ns
+	s, d, want := newSiteAheadOfBackup(t)
 	s.addFarLink(t)
 	decidesAlike := func(code int) {
 		t.Helper()
