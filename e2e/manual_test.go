@@ -87,7 +87,7 @@ func TestReadme(t *testing.T) {
 	t.Parallel()
 	readme := string(read(t, "../README.md"))
 	setUp, repair, _ := strings.Cut(commands(readme)[0], "\n")
-	setUp = regexp.MustCompile(`'s3://.*'`).ReplaceAllString(setUp, "backups --spool-dir spool --allow-tmpfs-spool")
+	setUp = regexp.MustCompile(`'s3://[^']*'`).ReplaceAllString(setUp, "backups --spool-dir spool --allow-tmpfs-spool")
 	shown, home := runInTerminal(t, fmt.Sprintf("readme_init() {\n%s\n}\nreadme_repair() {\n%s}\n%s", setUp, repair,
 		read(t, "testdata/readme.sh")), "etcd")
 	steps := []string{`\$ requorum repair\n`, `Restore etcd from `, `Type etcd to continue`,
