@@ -99,18 +99,22 @@ var incidents = []incident{
 // person can help, no run may begin. The service sends one message for the outage, and one for the recovery.
 func TestIncidents(t *testing.T) {
 	t.Parallel()
-	table := "| outage | cause named | commands that repair ran | exit code | seconds | lost writes in etcd " +
-		"| lost rows | seconds without rows |\n" + strings.Repeat("| --- ", 8) + "|\n"
-	for _, i := range slices.Concat(incidents, patroniIncidents) {
+	all := slices.Concat(incidents, patroniIncidents)
+	rows := make([]string, len(all))
+	t.Cleanup(func() {
+		t.Log("\n| outage | cause named | commands that repair ran | exit code | seconds | lost writes in etcd " +
+			"| lost rows | seconds without rows |\n" + strings.Repeat("| --- ", 8) + "|\n" + strings.Join(rows, ""))
+	})
+	for n, i := range all {
 		name := fmt.Sprintf("%02d %s", i.row, i.name)
 		t.Run(name, func(t *testing.T) {
 			if !i.isInCI {
 				need.Tier(t, need.Nightly)
 			}
-			table += "| " + name + " | " + i.play(t) + " |\n"
+			t.Parallel()
+			rows[n] = "| " + name + " | " + i.play(t) + " |\n"
 		})
 	}
-	t.Log("\n" + table)
 }
 
 var remedy = regexp.MustCompile(`(?m)^Repair: ([\w-]+);`)
