@@ -88,7 +88,11 @@ func TestFilesAfterEarlyRestore(t *testing.T) {
 	s.lose()
 	write(t, ca, []byte("new"))
 	s.restore()
-	s.run("restore-files", "dcs", "--yes").Exits(t, command.ExitOK, "OTHER contents", "--at "+before.ID)
+	s.run("restore-files", "dcs", "--yes").Exits(t, command.ExitOK, "OTHER contents", "--at "+before.Line)
+	s.run("restore-files", "dcs", "--yes", "--at", before.Line).Exits(t, command.ExitOK, before.ID, "1 of 1 file")
+	if got := read(t, ca); string(got) != "old" {
+		t.Errorf("the advised command has written %q", got)
+	}
 }
 
 func TestDrillTriesStoredKeys(t *testing.T) {
