@@ -85,3 +85,13 @@ or:
 		t.Errorf("got\n%s", got)
 	}
 }
+
+func TestSharedStepsArePrintedOnce(t *testing.T) {
+	refuse := func(flag string) error {
+		return agents.Refusal{}.Offering(advice.After("reset the machines"), advice.Repeat(advice.Switch(flag)))
+	}
+	got := reported(t, errors.Join(refuse("--other-ca"), refuse("--other-service-account-key")))
+	if strings.Count(got, "reset the machines") != 1 || !strings.Contains(got, "answer: the steps below or --other-ca") {
+		t.Errorf("got\n%s", got)
+	}
+}

@@ -18,6 +18,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
 )
@@ -51,7 +52,7 @@ func (a *App) report(ctx context.Context, err error) {
 	for _, r := range refusals {
 		fmt.Fprintf(a.Prose(a.Err), "requorum: refused: %s\n  risk:   %s\n", r.What, r.Risk)
 		if a.IsDetailed() || isCombined { // the commands below do not show every combination
-			fmt.Fprintf(a.Prose(a.Err), "  answer: %s\n", r.Flag)
+			fmt.Fprintf(a.Prose(a.Err), "  answer: %s\n", a.describeAnswer(r, a.offerAfter(err)))
 		}
 	}
 	var unknown checkError
@@ -71,6 +72,21 @@ func (a *App) report(ctx context.Context, err error) {
 		}
 		_ = a.PrintJSON(map[string]any{"error": fields})
 	}
+}
+
+// describeAnswer returns the ways past one refusal. Without -v, it does not repeat the steps of the first offered
+// choice. offered can be nil.
+func (a *App) describeAnswer(r agents.Refusal, offered *advice.Offer) string {
+	if a.IsDetailed() || r.Offer == nil || offered == nil {
+		return r.Flag
+	}
+	choices := slices.Clone(r.Offer.Choices)
+	for i, c := range choices {
+		if c.First != "" && c.First == offered.Choices[0].First {
+			choices[i].First = "the steps below"
+		}
+	}
+	return safetext.Line(advice.Of(choices...).String())
 }
 
 // printOffer prints and returns the commands that lead out of an error, if there are any.
