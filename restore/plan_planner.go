@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/requorum/requorum/agents"
@@ -223,7 +224,8 @@ func (p *Plan) addHistory(history *storedHistory, o *observation, src *databaseS
 		p.listed[fmt.Sprint(s.Name, s.End().Last)] = true
 	}
 	if history.err != nil {
-		p.Notes = append(p.Notes, "not every store answered: "+history.err.Error())
+		// In one line, the default output shows a cause once, although each listing has met it.
+		p.Notes = append(p.Notes, "not every store answered: "+strings.ReplaceAll(history.err.Error(), "\n", " · "))
 	}
 }
 
