@@ -201,7 +201,7 @@ func TestHoldNeedsItsScopeConfigured(t *testing.T) {
 	s.lose()
 	s.run("restore", "dcs", "--yes", "--agent-deadline", "1s").Exits(t, command.ExitAgents)
 	r := s.run("rollback", "dcs", "--yes")
-	if r.Exits(t, command.ExitNothing, "still holds its agents"); strings.Contains(r.Stderr, "file:FILE") {
+	if r.Exits(t, command.ExitNothing, "still holds its clients"); strings.Contains(r.Stderr, "file:FILE") {
 		t.Errorf("the last command does not end the hold:\n%s", r)
 	}
 	complete := s.cluster

@@ -200,7 +200,7 @@ func (ro *roster) remindAgents(ctx context.Context, plan *Plan) []agents.Configu
 	return agentrecords.Attach(all, func() map[string][]agents.Record {
 		records, err := ro.archive.readLastRecords(ctx, plan.Source.Line, ro.Agents)
 		if err != nil {
-			plan.Notes = append(plan.Notes, "the agents are not compared with all that was stored after this state: "+
+			plan.Notes = append(plan.Notes, "the clients are not compared with all that was stored after this state: "+
 				err.Error())
 		}
 		return records

@@ -90,7 +90,7 @@ func (p *Plan) addSeeds(held []agents.Configured, seeds []agents.Seed, source ag
 		maps.Copy(p.Source.Keys, seed.Keys)
 		if earlier != nil && seed.Keys[before] != nil {
 			p.Source.Keys[before], seed.Note = earlier, "" // the note is about the other value
-			p.Notes = append(p.Notes, before+" gets its earlier value, as --before asks: the agents may delete what "+
+			p.Notes = append(p.Notes, before+" gets its earlier value, as --before asks: the clients may delete what "+
 				"only the present one names, such as a replication slot")
 		}
 		if seed.Note != "" {

@@ -59,7 +59,7 @@ func (r *restoration) restore(ctx context.Context) (Report, error) {
 			return r.resume(ctx, last, begun)
 		}
 		if outdated.opened && outdated.serves && outdated.plan.mayHold() && r.ReplaceHealthy != r.Cluster {
-			r.Progress.Say("%s, but run %s must first release the agents that it holds", outdated.why, outdated.plan.Run)
+			r.Progress.Say("%s, but run %s must first release the clients that it holds", outdated.why, outdated.plan.Run)
 		} else {
 			r.Progress.Say("%s", outdated.note())
 		}

@@ -239,7 +239,7 @@ func (r *restoration) restoreOldDirs(ctx context.Context, of Plan, unfinished bo
 	})
 	if errors.Is(err, ErrNothingToRestore) && unfinished && of.mayHold() {
 		stopped := &Stopped{Run: of.Run, Step: StepAgents, Err: err}
-		err = stopped.offering(advice.Paste(r.resumeCommand(of)).Noting("continues the run, which still holds its agents"))
+		err = stopped.offering(advice.Paste(r.resumeCommand(of)).Noting("continues the run, which still holds its clients"))
 	}
 	if err != nil {
 		return Report{}, errors.Join(err, r.spool.remove(plan.Run))

@@ -128,7 +128,7 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 	return nil, nil
 }
 
-const stoppedAfterRelease = "it has stopped since, and its agents must be held again before it starts"
+const stoppedAfterRelease = "it has stopped since, and its clients must be held again before it starts"
 
 // findObstacle returns why a run that has started its cluster cannot be resumed, or "".
 func (r *restoration) findObstacle(plan Plan, states map[string]State) string {

@@ -23,7 +23,7 @@ func TestWatcher(t *testing.T) {
 		w.report(agents.Verdict{Name: "patroni main", Checks: checks})
 	}
 	leader := agents.Check{Name: "one leader", OK: true, Detail: "b", Seconds: 1.2}
-	none := agents.Check{Name: "one leader", Detail: "no agent leads"}
+	none := agents.Check{Name: "one leader", Detail: "no node leads"}
 	stream := agents.Check{Name: "replicas stream", Detail: "nobody streams to a"}
 	look(1*time.Second, none, stream)
 	look(2*time.Second, leader, stream)
@@ -34,7 +34,7 @@ func TestWatcher(t *testing.T) {
 	want := []string{
 		"patroni main: one leader after 1.2 s: b",
 		"patroni main: not yet after 12 s: 'replicas stream' is not proven: nobody streams to a",
-		"patroni main: no longer: one leader: no agent leads",
+		"patroni main: no longer: one leader: no node leads",
 		"patroni main: one leader after 1.2 s: b",
 		"patroni main: replicas stream after 14.0 s: a, c",
 	}

@@ -167,7 +167,7 @@ func (p *proof) checkPrimary(s *sample) result {
 	case len(holders) == 0 && (leader == "" || s.isSilent(leader)):
 		wrong.follows = true
 	case len(holders) == 0:
-		wrong.add("no agent leads")
+		wrong.add("no node leads")
 	case len(holders) > 1:
 		wrong.add("%s all lead", strings.Join(holders, " and "))
 	case holders[0] != leader:
@@ -276,6 +276,7 @@ func (p *proof) checkProgress(then, now *sample, l level) result {
 	}
 	leader := string(now.scope.value("leader"))
 	replicas := 0
+	var idle []string
 	for name, w := range now.names {
 		if name == leader || now.isArchived(name) {
 			continue
@@ -284,10 +285,13 @@ func (p *proof) checkProgress(then, now *sample, l level) result {
 		switch {
 		case w.lsn() > then.names[name].lsn():
 		case now.names[leader].lsn() == then.names[leader].lsn():
-			wrong.add("%s stands at LSN %s: the leader has written nothing meanwhile", name, formatLSN(w.lsn()))
+			idle = append(idle, name)
 		default:
 			wrong.add("%s stands at LSN %s while the leader writes", name, formatLSN(w.lsn()))
 		}
+	}
+	if slices.Sort(idle); len(idle) > 0 {
+		wrong.add("no new WAL on %s: the leader has written nothing meanwhile", strings.Join(idle, ", "))
 	}
 	slices.Sort(wrong.wrong)
 	return wrong.result(l, "WAL moves on every replica", fmt.Sprintf("all %d", replicas))

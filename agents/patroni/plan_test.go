@@ -250,11 +250,11 @@ func TestUnconfiguredVerify(t *testing.T) {
 				live.Put(dir+"members/db1", memberValue("replica", 1), lease)
 				live.Put(dir+"members/db2", memberValue("master", 2), lease)
 			})
-		}, "leader db2, 2 of the backup's 2 members; the scope is not configured, so its agents were not asked", true},
+		}, "leader db2, 2 of the backup's 2 members; the scope is not configured, so its nodes were not asked", true},
 		{"paused and partly back", backup, func(live *agentstest.Cluster) {
 			live.Restore(dir+"config", `{"pause":true}`, 5, 0)
 			live.Put(dir+"members/db1", memberValue("replica", 1), live.Grant(0, 30*time.Second))
-		}, "no leader yet, 1 of the backup's 2 members (not yet: [db2]); the scope is not configured, so its agents " +
+		}, "no leader yet, 1 of the backup's 2 members (not yet: [db2]); the scope is not configured, so its nodes " +
 			"were not asked; " +
 			"it is paused: `patronictl resume` when every node it has is back and runs PostgreSQL", false},
 	}

@@ -60,7 +60,7 @@ func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 		}
 		if p.hasNoAgents() {
 			c := agents.Check{Name: "REST", Detail: "no rest is configured and no member is registered: there are " +
-				"no agents to ask"}
+				"no nodes to ask"}
 			if p.now.scope.isEmpty() {
 				c.Detail = a.keyless()
 			} else if len(p.rest) > 0 {
@@ -393,7 +393,7 @@ func (p *proof) wasOlder(name string) bool {
 // loss compares a converged scope with the baseline. If a timeline ended below the baseline, or the last position is
 // below it, WAL that an agent had is missing in the scope's history.
 func (p *proof) loss(s *sample) lossVerdict {
-	want, further := p.release.furthest, cmp.Or(p.release.further, "an agent")
+	want, further := p.release.furthest, cmp.Or(p.release.further, "a node")
 	if i := slices.IndexFunc(p.base.Agents, func(a nodeState) bool { return a.Position == want }); i >= 0 {
 		further = p.base.Agents[i].label()
 	}

@@ -45,7 +45,7 @@ func TestVerify(t *testing.T) {
 			Complete: true}, verdict: agents.Converged, ok: true, check: "nothing below the baseline",
 			says: "the last primary was not seen"},
 		{name: "below the baseline", base: ahead, verdict: agents.DataLossSuspected,
-			check: "nothing below the baseline", says: "the restore an agent was at timeline 3, LSN 0/99000000"},
+			check: "nothing below the baseline", says: "the restore a node was at timeline 3, LSN 0/99000000"},
 		{name: "below an incomplete baseline", base: baseline{Furthest: ahead.Furthest},
 			verdict: agents.DataLossSuspected, check: "nothing below the baseline", says: "0/99000000"},
 		{
@@ -60,7 +60,7 @@ func TestVerify(t *testing.T) {
 				}
 			},
 			check: "nothing below the baseline",
-			says: "timeline 3 ended at LSN 0/2800000, but before the restore an agent " +
+			says: "timeline 3 ended at LSN 0/2800000, but before the restore a node " +
 				"was at timeline 3, LSN 0/3000000",
 		},
 		{
@@ -81,7 +81,7 @@ func TestVerify(t *testing.T) {
 		{
 			name: "whoever was further cannot follow", base: ahead, verdict: agents.DataLossSuspected,
 			spoil: func(l *lab) { l.nodes[0].streams = []string{"db3"} },
-			check: "nothing below the baseline", says: "the restore an agent was at timeline 3, LSN 0/99000000",
+			check: "nothing below the baseline", says: "the restore a node was at timeline 3, LSN 0/99000000",
 		},
 		{
 			name: "a new timeline from above the baseline", base: behind, verdict: agents.NoLoss, ok: true,

@@ -111,7 +111,7 @@ func refuseUnasked(scopes []*scope) agents.Refusal {
 	for _, s := range scopes {
 		names, paths = append(names, s.word()), append(paths, s.name())
 	}
-	what, each := "Patroni scope "+names[0]+": it is not configured here, so that nobody asks its agents", ""
+	what, each := "Patroni scope "+names[0]+": it is not configured here, so that nobody asks its nodes", ""
 	if len(scopes) > 1 {
 		what = fmt.Sprintf("%d Patroni scopes are not configured here, so their nodes are not asked: %s", len(names),
 			strings.Join(names, ", "))
@@ -246,7 +246,7 @@ func (s *scope) registeredAnew(ctx context.Context, done agents.Restored, last a
 	if len(missing) > 0 {
 		c.Detail += fmt.Sprintf(" (not yet: %v)", missing)
 	}
-	c.Detail += "; the scope is not configured, so its agents were not asked"
+	c.Detail += "; the scope is not configured, so its nodes were not asked"
 	if now.config.isPaused() {
 		c.Detail += "; it is paused: `patronictl resume` when every node it has is back and runs PostgreSQL"
 		runs := func(name string) bool { m, _ := parseMember(now.members[name].Value); return m.isRunning() }

@@ -74,7 +74,7 @@ func findOutdatedRun(f Facts, r Request) []Finding {
 		since = fmt.Sprintf("it is unknown whether cluster %s serves (see %s)", r.Cluster, r.Command("check"))
 	case u.hasServed() && !u.Named && (u.Exchanged || u.Chosen):
 		since = "the cluster may have served since, as shown by " + u.evidence()
-		undo.Keeps += "; then restore anew"
+		undo.Keeps += "; then restore again"
 	default:
 		return nil
 	}
@@ -111,11 +111,11 @@ func (i Interim) DescribeWrites() string {
 }
 
 func (i Interim) describeUnseen() string {
-	return "the settings of the agents may have changed unseen since the plan: " + i.UnseenSettings
+	return "the settings of the clients may have changed unseen since the plan: " + i.UnseenSettings
 }
 
 func planAnew(keeps string) []advice.Choice {
-	return []advice.Choice{{Keeps: keeps + ", because it plans anew"}}
+	return []advice.Choice{{Keeps: keeps + ", because it makes a new plan"}}
 }
 
 func (i Interim) overtaken(r Request) Finding {
@@ -144,7 +144,7 @@ func findOvertakenSource(f Facts, r Request) []Finding {
 
 // findChangedSettings has no flag, because agents destroy data of their own when they find older settings.
 func findChangedSettings(f Facts, _ Request) []Finding {
-	found := Finding{Risk: "with the earlier ones, the agents may delete data of their own, such as a replication slot",
+	found := Finding{Risk: "with the earlier ones, the clients may delete data of their own, such as a replication slot",
 		answers: planAnew("the present settings")}
 	switch i := f.Interim; {
 	case i.ChangedSettings != "":

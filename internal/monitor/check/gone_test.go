@@ -28,7 +28,7 @@ func TestMachinesAreGoneUntilReplaced(t *testing.T) {
 func TestFailedCheckIsNoStatement(t *testing.T) {
 	v := agents.Verdict{Name: "main", Verdict: agents.Converged, OK: true,
 		Checks: []agents.Check{{Name: "all nodes are back", Detail: "gone: m2"}}}
-	if got := DescribeVerdict(v); got != "main: CONVERGED; gone: m2" {
+	if got := DescribeVerdict(v); got != "main: its nodes follow one leader; gone: m2" {
 		t.Errorf("the verdict is %q", got)
 	}
 	v.Verdict, v.OK = agents.NotBack, false

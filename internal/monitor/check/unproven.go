@@ -95,14 +95,14 @@ func Suspicion(r catalog.Run) string {
 	return strings.Join(texts, "; ")
 }
 
-// plainNames explains the names of checks, which stored records and JSON keep.
+// plainNames explains the names of checks and verdicts, which stored records and JSON keep.
 var plainNames = strings.NewReplacer(agents.CheckBaseline, "no rows are lost", "registered anew", "reconnected",
-	"agents", "nodes")
+	"agents", "nodes", agents.Converged, "its nodes follow one leader")
 
 // DescribeVerdict returns the verdict on an agent with the checks that failed. The name of a check states what
 // should be true, so it is left out beside a good verdict.
 func DescribeVerdict(v agents.Verdict) string {
-	what := v.Name + ": " + v.Verdict
+	what := v.Name + ": " + plainNames.Replace(v.Verdict)
 	for _, check := range v.Checks {
 		switch {
 		case check.OK:

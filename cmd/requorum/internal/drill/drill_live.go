@@ -66,7 +66,7 @@ func showPlannedLive(ctx context.Context, t *wiring.Target) error {
 		return err
 	}
 	fmt.Fprintf(t.Out, "would take a backup of %s, stop etcd on its %s, restore them from that backup and the later "+
-		"writes, wait for the agents, and keep the old data dirs\n", t.Cluster.Name,
+		"writes, wait for the clients, and keep the old data dirs\n", t.Cluster.Name,
 		catalog.Count(len(t.Cluster.Members), "member"))
 	writeLiveEffects(t.Prose(t.Out), warnings)
 	return nil

@@ -34,7 +34,7 @@ func NewCheckCommand(env *wiring.Env) *cobra.Command {
 		Use:        "check [CLUSTER]",
 		Aliases:    []string{"status"},
 		SuggestFor: []string{"health", "doctor", "info"},
-		Short:      "Check the members, the agents and the age of the backups",
+		Short:      "Check the members, the clients and the age of the backups",
 		Long: `For people and for monitoring systems. It only reads, and writes a summary line first. The exit code is
 0 ok, 1 warning, 2 critical, 3 unknown. "requorum status" is the same command.`,
 		Args: cli.MaxArgs(1),

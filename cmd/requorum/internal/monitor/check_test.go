@@ -28,7 +28,7 @@ critical: lost
 warning: old
 critical: lost
 note: paused
-patroni main: CONVERGED
+patroni main: its nodes follow one leader
 `
 	if !strings.HasSuffix(out.String(), want) {
 		t.Errorf("got:\n%s\nwant it to end with:\n%s", &out, want)
