@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/requorum/requorum/internal/text/setting"
@@ -48,9 +49,26 @@ func (cs Crons) Strings() []string { return setting.Texts(cs) }
 // it contain every month, weekday and leap day.
 var gapStart = time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// Gap returns the longest time between two due times in five years, or zero without a valid expression. It compares the
-// first 12,000 due times, and then one for each day.
+// knownGaps has the results of [Crons.Gap] by expressions. Finding one takes many milliseconds, and serve asks for that
+// of each cluster whenever its state changes.
+var knownGaps = struct {
+	sync.Mutex
+	of map[string]time.Duration
+}{of: map[string]time.Duration{}}
+
+// Gap returns the longest time between two due times in five years, or zero without a valid expression.
 func (cs Crons) Gap() time.Duration {
+	key := strings.Join(cs.Strings(), "\n")
+	knownGaps.Lock()
+	defer knownGaps.Unlock()
+	if _, isKnown := knownGaps.of[key]; !isKnown {
+		knownGaps.of[key] = cs.findGap()
+	}
+	return knownGaps.of[key]
+}
+
+// findGap compares the first 12,000 due times, and then one for each day.
+func (cs Crons) findGap() time.Duration {
 	if len(cs) == 0 {
 		return 0
 	}

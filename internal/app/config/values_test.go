@@ -78,3 +78,12 @@ func TestCronRefusesTooFast(t *testing.T) {
 		}
 	}
 }
+
+// Allocations show without a clock whether the schedule is parsed and searched again.
+func TestGapIsFoundOnce(t *testing.T) {
+	hourly := Crons{"17 * * * *"}
+	search := testing.AllocsPerRun(1, func() { hourly.findGap() })
+	if again := testing.AllocsPerRun(100, func() { hourly.Gap() }); again >= search {
+		t.Errorf("a repeated call allocates %v times, and a search %v times", again, search)
+	}
+}
