@@ -84,8 +84,9 @@ lab-danger: packages servers ## rows that Patroni loses if etcd is restored by h
 	REQUORUM_LAB_PATRONI='$(PATRONI)' $(GO) test -v -count 1 -parallel 3 -timeout 30m \
 	  -run '^Test(Danger)?(StaleLeaderLags|ColdStart|EmptyRunning|EmptyAfterPowerFailure)$$' ./e2e/patroni
 
+# A control plane keeps a processor busy while it starts, so only two tests run at once.
 lab-kubernetes: packages kubernetes ## disasters of real kubeadm control planes and StatefulSets (root, Debian, micromamba; RUN=regexp)
-	$(IN_KUBERNETES) $(GO) test -v $(TESTFLAGS) -timeout 3h -run '$(value RUN)' ./e2e/kubernetes
+	$(IN_KUBERNETES) $(GO) test -v $(TESTFLAGS) -parallel 2 -timeout 3h -run '$(value RUN)' ./e2e/kubernetes
 
 lab-docker: packages docker ## etcd in a real Docker engine with Compose (root, Debian, micromamba; RUN=regexp)
 	$(IN_DOCKER) $(GO) test -v $(TESTFLAGS) -timeout 60m -run '$(value RUN)' ./e2e/docker

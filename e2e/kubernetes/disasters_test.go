@@ -91,6 +91,7 @@ func TestLostDataDir(t *testing.T) {
 // The kubelet doubles its back-off up to five minutes. One of 80 s is enough to see whether a restore waits for it.
 func TestCrashLoop(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	l, n := newBackedUpLab(t, 1)
 	n.sh(t, `p=$(pidof etcd); kill -STOP $p
 		yes | dd of=/var/lib/etcd/member/snap/db bs=4096 seek=2 count=1000 conv=notrunc iflag=fullblock; kill -KILL $p`)
@@ -106,6 +107,7 @@ func TestCrashLoop(t *testing.T) {
 
 func TestThreeNodes(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	l, n := newBackedUpLab(t, 3)
 	t.Run("all run", func(t *testing.T) { l.restoreRunning(t, 2) })
 	t.Run("two are lost", func(t *testing.T) {

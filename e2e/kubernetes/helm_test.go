@@ -62,6 +62,7 @@ func (n *node) helmTest(t *testing.T) command.Result {
 
 func TestHelm(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	p := newCompany(t)
 	p.lab.shareChart(t)
 	p.sh(t, toolVariable+"="+companyURL+" setsid "+shared+"/tool >client.log 2>&1 &")
@@ -162,6 +163,7 @@ func (p *podsLab) testWithBucket(t *testing.T) {
 // The key of the Secrets is in a directory that the pods do not mount at first.
 func TestHelmForKubeadm(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	l := newMachines(t, 1)
 	n := l.cp[0]
 	n.encryptWith(t, "k1")

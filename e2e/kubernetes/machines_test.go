@@ -35,6 +35,7 @@ func (l *lab) keepCredentials(t *testing.T) (check func()) {
 
 func TestAllMachinesReplaced(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	l := newLab(t, 3, 1)
 	n, worker := l.cp[0], l.workers[0]
 	n.kubectl(t, "cordon", "cp1", "cp2", "cp3") // all pods need the worker
@@ -85,6 +86,7 @@ const backUpFromPod = `cd ` + shared + `; mkdir store; requorum keygen -f requor
 // A pod took the backup, and the operator has answered the loss of the machine with a plain kubeadm init.
 func TestNewCA(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	l := newLab(t, 1, 0)
 	n := l.cp[0]
 	l.deploy(t)
@@ -129,6 +131,7 @@ func (n *node) encryptWith(t *testing.T, secretsKey string) {
 
 func TestRotatedKey(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	l := newMachines(t, 1)
 	n := l.cp[0]
 	n.encryptWith(t, "k1")

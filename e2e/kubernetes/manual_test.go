@@ -41,6 +41,7 @@ func readCommands(page string) (blocks []string) {
 // The commands of both set-up pages lead to a passed drill, with Helm and without it.
 func TestManual(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	p := newPodsLab(t, "", "etcd-plain.yaml", plainURL)
 	p.lab.shareChart(t)
 	p.startS3(t)

@@ -10,6 +10,7 @@ import (
 // A namespace returns as it was before its deletion began, and the report names a node that joined afterwards.
 func TestDeletedNamespace(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	l := newLab(t, 1, 0)
 	n := l.cp[0]
 	n.requorum(t, "init", "dcs", "--store", shared+"/store", "--unencrypted").Exits(t, command.ExitOK)
@@ -27,6 +28,7 @@ func TestDeletedNamespace(t *testing.T) {
 // they forget what came later only because the revision is raised.
 func TestPreparedSnapshot(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	l := newLab(t, 1, 0)
 	l.deploy(t)
 	n := l.cp[0]

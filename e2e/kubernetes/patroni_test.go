@@ -106,6 +106,7 @@ func (d *database) lostRows(t *testing.T) string {
 // the restore restarts them at other addresses. The last round shows that rows are lost without the hold.
 func TestPatroni(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	l := newLab(t, 1, 0)
 	n := l.cp[0]
 	databases := newDatabases(t, n)
@@ -146,6 +147,7 @@ func TestPatroni(t *testing.T) {
 // A kubelet starts etcd as soon as its manifest is back, so an early rollback leaves that to a restore, which holds.
 func TestPatroniEarlyRollback(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	n := newLab(t, 1, 0).cp[0]
 	databases := newDatabases(t, n)
 	n.requorum(t, "init", "dcs", "--store", shared+"/store", "--unencrypted").Exits(t, command.ExitOK)

@@ -64,6 +64,7 @@ var undoLine = regexp.MustCompile(`requorum .* --undo .*`)
 
 func TestReleases(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	a := newAPIServer(t)
 	t.Run("uninstall", func(t *testing.T) {
 		r := a.install(t, "shop")

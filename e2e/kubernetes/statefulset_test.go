@@ -85,6 +85,7 @@ const plainURL = "http://etcd-1.etcd.db.svc.cluster.local:2379"
 
 func TestStatefulSet(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	p := newPodsLab(t, "", "etcd-plain.yaml", plainURL)
 	p.put(t, 5)
 	p.requorum(t, "init", "dcs", "--statefulset", "db/etcd", "--store", "store", "--encrypt").Exits(t, command.ExitOK)
@@ -168,6 +169,7 @@ func TestStatefulSet(t *testing.T) {
 
 func TestStatefulSetWithScripts(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	p := newPodsLab(t, `openssl req -x509 -newkey rsa:2048 -nodes -keyout tls.key -out tls.crt -subj /O=lab \
 			-addext 'subjectAltName=DNS:*.etcd.db.svc.cluster.local'
 		kubectl create secret generic certs --from-file={tls.key,tls.crt,ca.crt=tls.crt}

@@ -57,6 +57,7 @@ func (n *node) signalRestore(t *testing.T, signal, condition string) {
 
 func TestStaticPods(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	l, n := newBackedUpLab(t, 1)
 	const stopping = `grep -rqs '"stopping": true' /var/lib/etcd.requorum`
 	t.Run("wrong configuration", func(t *testing.T) {
@@ -101,6 +102,7 @@ func TestStaticPods(t *testing.T) {
 // A stop waits for no watcher. The killed member keeps every acknowledged write, for a live drill and for a rollback.
 func TestQuickStopKeepsWrites(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	l, n := newBackedUpLab(t, 1)
 	n.write(t, "ledger.sh", string(must(os.ReadFile("../ledger.sh"))))
 	n.sh(t, "ln $(ls -t /var/log/pods/*/etcd/*.log | head -1) /var/log/first-etcd") // the kubelet removes the log
@@ -118,6 +120,7 @@ func TestQuickStopKeepsWrites(t *testing.T) {
 // stores its objects as JSON.
 func TestAPIServerKeepsRunning(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	l, n := newBackedUpLab(t, 1)
 	const manifest = manifests + "/kube-apiserver.yaml"
 	n.write(t, manifest, strings.NewReplacer("component: kube-apiserver", "component: elsewhere", "- kube-apiserver\n",

@@ -42,6 +42,7 @@ func (n *node) revision(t *testing.T) string {
 
 func TestUndelete(t *testing.T) {
 	need.Tier(t, need.Nightly)
+	t.Parallel()
 	n := newShop(t)
 	t.Run("get", func(t *testing.T) { compareWithKubectl(t, n) })
 	undelete := func(t *testing.T, args ...string) command.Result {
