@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -36,6 +37,7 @@ func TestReferenceIsWhole(t *testing.T) {
 	}
 	root := newRoot(&wiring.Env{App: &cli.App{}})
 	var want strings.Builder
+	want.WriteString("\n### Store flags\n" + flagTable + sharedStoreRows(root))
 	for _, g := range root.Groups() {
 		for _, c := range root.Commands() {
 			if c.GroupID == g.ID {
@@ -65,6 +67,39 @@ func TestReferenceIsWhole(t *testing.T) {
 	}
 }
 
+// storeFlags are those that many commands share. The page explains them once, as the command show has them.
+var storeFlags = []string{"store", "path", "identity-file", "signer", "spool-dir", "allow-tmpfs-spool"}
+
+const flagTable = "\n| flag | default | meaning |\n| --- | --- | --- |\n"
+
+// storeRows returns the rows of the store flags that a command has.
+func storeRows(c *cobra.Command) (rows string) {
+	for _, name := range storeFlags {
+		if f := c.Flags().Lookup(name); f != nil {
+			rows += flagRow(f)
+		}
+	}
+	return rows
+}
+
+func sharedStoreRows(root *cobra.Command) string {
+	show, _, _ := root.Find([]string{"show"})
+	return storeRows(show)
+}
+
+func flagRow(f *pflag.Flag) string {
+	name, about := pflag.UnquoteUsage(f)
+	flag := strings.TrimSpace("--" + f.Name + " " + name)
+	if f.Shorthand != "" {
+		flag = "-" + f.Shorthand + ", " + flag
+	}
+	def := ""
+	if f.DefValue != "" && f.DefValue != "false" && f.DefValue != "[]" && f.DefValue != "0s" {
+		def = "`" + f.DefValue + "`"
+	}
+	return fmt.Sprintf("| `%s` | %s | %s |\n", cell(flag), cell(def), cell(about))
+}
+
 // document writes what a person needs to know of a command and those below it.
 func document(w *strings.Builder, c *cobra.Command) {
 	if c.Hidden {
@@ -77,24 +112,19 @@ func document(w *strings.Builder, c *cobra.Command) {
 	if c.Runnable() {
 		fmt.Fprintf(w, "```\n%s\n```\n", c.UseLine())
 	}
+	explained := []string{"help", "dry-run"} // in the head of the page
+	if storeRows(c) == sharedStoreRows(c.Root()) {
+		explained = append(explained, storeFlags...)
+		w.WriteString("\nIt takes the [store flags](#store-flags).\n")
+	}
 	var rows strings.Builder
 	c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Hidden || f.Name == "help" || f.Name == "dry-run" { // the head of the page explains these two
-			return
+		if !f.Hidden && !slices.Contains(explained, f.Name) {
+			rows.WriteString(flagRow(f))
 		}
-		name, about := pflag.UnquoteUsage(f)
-		flag := strings.TrimSpace("--" + f.Name + " " + name)
-		if f.Shorthand != "" {
-			flag = "-" + f.Shorthand + ", " + flag
-		}
-		def := ""
-		if f.DefValue != "" && f.DefValue != "false" && f.DefValue != "[]" && f.DefValue != "0s" {
-			def = "`" + f.DefValue + "`"
-		}
-		fmt.Fprintf(&rows, "| `%s` | %s | %s |\n", cell(flag), cell(def), cell(about))
 	})
 	if rows.Len() > 0 {
-		fmt.Fprintf(w, "\n| flag | default | meaning |\n| --- | --- | --- |\n%s", rows.String())
+		w.WriteString(flagTable + rows.String())
 	}
 	for _, sub := range c.Commands() {
 		document(w, sub)
