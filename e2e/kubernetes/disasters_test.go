@@ -93,12 +93,17 @@ func TestCrashLoop(t *testing.T) {
 	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l, n := newBackedUpLab(t, 1)
+	n.sh(t, "kubectl create configmap only-in-the-log")
 	n.sh(t, `p=$(pidof etcd); kill -STOP $p
 		yes | dd of=/var/lib/etcd/member/snap/db bs=4096 seek=2 count=1000 conv=notrunc iflag=fullblock; kill -KILL $p`)
 	n.await(t, "grep -q 'back-off 1m20s restarting failed container=etcd' /var/log/kubelet.log")
 	n.requorum(t, "check", "dcs").Exits(t, checkCritical, "its database is damaged", "rebuilds the cluster")
-	r, took := n.timeRepair(t, "requorum restore dcs --yes")
-	r.Exits(t, command.ExitOK, "may have had more", agents.Reconnected)
+	// No row of the database is left that could confirm the raft log, so a person must choose.
+	const fromLog = "restore dcs --yes --from survivor:cp1"
+	n.requorum(t, "restore", "dcs", "--yes").Exits(t, command.ExitRefused, "may have later writes", fromLog)
+	r, took := n.timeRepair(t, "requorum "+fromLog)
+	r.Exits(t, command.ExitOK, agents.Reconnected)
+	n.sh(t, "kubectl get configmap only-in-the-log")
 	if took > 70*time.Second {
 		t.Errorf("the restore has waited for the kubelet's back-off:\n%s", r)
 	}
