@@ -149,7 +149,7 @@ func TestFailedStartBesideAQuorum(t *testing.T) {
 
 	must(t, "cp", etcdtest.Binary(t, "etcd", etcdtest.V35), s.all[2].disk("root", "/opt/etcd"))
 	s.changeUnit(s.all[2], "wrong", "ExecStart=\nExecStart=/opt/etcd")
-	if r := s.requorum("repair", "--yes"); !says(r, "its program is etcd 3.5") || !says(r, "nothing was changed") {
+	if r := s.requorum("repair", "--yes"); !says(r, "its program is etcd 3.5") || says(r, "Repair:") {
 		t.Errorf("an older program must not be started, because it can end the others: %s", r)
 	}
 }

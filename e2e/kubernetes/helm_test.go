@@ -95,7 +95,7 @@ func TestHelm(t *testing.T) {
 			"--spool-dir /var/lib/requorum/spool /rows/20")
 		p.wipe(t)
 		p.await(t, "[ -z \"$("+p.etcdctl+"get /rows/1 || echo down)\" ]") // the pods have formed an empty cluster
-		advice := p.sh(t, inRestorePod+"check etcd --wait 1s | grep -o 'restore etcd --at .*healthy etcd' | tail -1")
+		advice := p.sh(t, inRestorePod+"check etcd -v --wait 1s | grep -o 'restore etcd --at .*healthy etcd' | tail -1")
 		operator := p.start(t, "timeout", "200", "bash", "-ec", playLateOperator)
 		t.Log(p.run(t, "bash", "-c", inRestorePod+advice+" --yes -v").Exits(t, command.ExitOK, "RECONNECTED"))
 		operator.Wait(t).Exits(t, command.ExitOK, "patched")
@@ -154,7 +154,7 @@ func (p *podsLab) testWithBucket(t *testing.T) {
 	p.helmTest(t).Exits(t, command.ExitOK, "data      proven", "hosts     proven")
 
 	setSecretKey("requorum", "wrong")
-	r := p.helmTest(t).Exits(t, 1, "SignatureDoesNotMatch")
+	r := p.helmTest(t).Exits(t, 1, "AWS_SECRET_ACCESS_KEY")
 	if strings.Contains(r.Stdout, "ok (deep)") || strings.Contains(r.Stdout, "data      proven") {
 		t.Errorf("the first step has failed, and Helm prints the logs of an earlier test:\n%s", r)
 	}
