@@ -29,12 +29,19 @@ func (w *World) givenUpIn(after *World) []write {
 	return without(w.onDisks(), after.onDisks())
 }
 
+// onlyOn returns the acknowledged writes that only the disks of these members have.
+func (w *World) onlyOn(names []string) []write {
+	others := w.clone()
+	others.members = slices.DeleteFunc(others.members, func(m *member) bool { return slices.Contains(names, m.name) })
+	return without(w.onDisks(), others.onDisks())
+}
+
 func losesNothing(c diagnosis.Cause) bool { return c.Remedy != nil && c.Remedy.Loses == "nothing" }
 
 // checkLoss checks invariant 1 after a remedy.
 func (p *Play) checkLoss(before *World, c diagnosis.Cause) {
 	w := p.World
-	if lost := before.givenUpIn(w); len(lost) > 0 && !p.isAsked {
+	if lost := without(before.givenUpIn(w), p.waived); len(lost) > 0 && !p.isAsked {
 		p.violate(1, "the writes %v are given up without a question", lost)
 	}
 	if before.leader() != nil || w.leader() == nil {

@@ -23,7 +23,8 @@ type Play struct {
 	Story      []string // what has happened, for a person
 	Violations []string // of the invariants
 	gone       []string
-	isAsked    bool // the person has confirmed the condition of the present remedy
+	isAsked    bool    // the person has confirmed the condition of the present remedy
+	waived     []write // the person has said that no one needs them
 }
 
 // A Call is one call of requorum repair.
@@ -72,6 +73,9 @@ func (p *Play) Repair(ctx context.Context) (repair.Result, error) {
 		},
 		Ask: func(_ context.Context, condition string) (bool, error) {
 			p.isAsked = p.World.isTrue(shown, p.gone)
+			if p.isAsked && shown.Kind == diagnosis.TwoClusters { // it asks about all members of the old cluster
+				p.waived = append(p.waived, p.World.onlyOn(shown.Members)...)
+			}
 			call.Answers[condition] = p.isAsked
 			p.tell("the answer is %t", p.isAsked)
 			return p.isAsked, nil
