@@ -53,7 +53,9 @@ under_load drill dcs --live --confirm dcs
 cp drill ledger
 audit "the live drill"
 
-under_load restore dcs --at latest --replace-healthy dcs --yes
+# The backup is named, because "latest" is refused once the writer has doubled the number of keys.
+backup=$(requorum backup dcs | sed -n 's/^dcs: backup \([0-9a-z]*\) at .*/\1/p')
+under_load restore dcs --at "$backup" --replace-healthy dcs --yes
 read -r replaced _ <restore
 grep "^$replaced " restore >>ledger
 requorum rollback dcs --discard-writes --yes
