@@ -67,8 +67,7 @@ func (w *watchdog) Do(r *http.Request) (*http.Response, error) {
 	if r.Body != nil && r.Body != http.NoBody {
 		answer.Stop()
 		body = &requestBody{body: r.Body, stall: expire(w.stall, "no byte could be sent"), every: w.stall,
-			answer: answer,
-			wait:   wait}
+			answer: answer, wait: wait, length: r.ContentLength}
 		r.Body = body
 	}
 	response, err := w.client.Do(r)
@@ -91,11 +90,13 @@ func (w *watchdog) Do(r *http.Request) (*http.Response, error) {
 }
 
 // requestBody is the body of a request. The transport may read it for a moment after Do has returned an error, when its
-// buffer is already used again. shut prevents that.
+// buffer is already used again. stop prevents that.
 type requestBody struct {
 	mu     sync.Mutex
 	body   io.ReadCloser
 	closed bool
+
+	length, sent int64 // length is not positive if it is unknown
 
 	stall  *time.Timer // runs while the body is sent
 	every  time.Duration
@@ -106,10 +107,15 @@ type requestBody struct {
 func (b *requestBody) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if b.closed && b.length > 0 && b.sent == b.length {
+		// The transport reads once more, maybe after the answer has begun. On an error, it would cut that answer off.
+		return 0, io.EOF
+	}
 	if b.closed {
 		return 0, http.ErrBodyReadAfterClose
 	}
 	n, err := b.body.Read(p)
+	b.sent += int64(n)
 	if err != nil {
 		b.stall.Stop()
 		b.answer.Reset(b.wait)
