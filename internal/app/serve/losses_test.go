@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,15 +26,15 @@ func TestLossWatch(t *testing.T) {
 			{[]health.Finding{health.NewFinding(problem.Critical, health.Agents, "lost", "").About("one")}, scopes[1:]},
 			{nil, nil},
 		}
-		searches := 0
+		var searches atomic.Int64
 		l := &lossWatch{scopes: scopes, pause: time.Minute,
 			search: func(context.Context, []agents.Configured) ([]health.Finding, []agents.Configured) {
-				round := rounds[searches%len(rounds)]
-				searches++
+				round := rounds[int(searches.Load())%len(rounds)]
+				searches.Add(1)
 				return round.found, round.undecided
 			}}
 		defer l.stop()
-		expect := func(h identity.Continuity, after time.Duration, want string, wantSearches int) {
+		expect := func(h identity.Continuity, after time.Duration, want string, wantSearches int64) {
 			t.Helper()
 			observation, cancel := context.WithCancel(t.Context())
 			l.update(observation, h)
@@ -44,8 +45,8 @@ func TestLossWatch(t *testing.T) {
 			for _, f := range l.update(t.Context(), h) {
 				got += f.What
 			}
-			if got != want || searches != wantSearches {
-				t.Errorf("%q after %d searches, want %q after %d", got, searches, want, wantSearches)
+			if got != want || searches.Load() != wantSearches {
+				t.Errorf("%q after %d searches, want %q after %d", got, searches.Load(), want, wantSearches)
 			}
 		}
 		backup := catalog.Snapshot{ID: "b1"}
