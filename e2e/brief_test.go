@@ -136,3 +136,16 @@ func TestResultIsLastDespiteAnError(t *testing.T) {
 		t.Errorf("the result is not the last line:\n%s", got)
 	}
 }
+
+// A plan lists the store several times, and names its failure once.
+func TestPlanNamesAFailingStoreOnce(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 1)
+	s.backup()
+	s.Members[0].Stop(t)
+	s.takeAway(s.storeDir())
+	text := s.typed("requorum restore dcs --plan --from survivor:"+s.Members[0].Name, command.ExitOK)
+	if _, note, _ := strings.Cut(text, "not every store answered"); strings.Count(note, "main:") != 1 {
+		t.Errorf("the store is missing or repeated:\n%s", text)
+	}
+}
