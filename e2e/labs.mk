@@ -27,7 +27,8 @@ COMPOSE_VERSION := 2.40.1
 COMPOSE         := $(CACHE)/compose-$(COMPOSE_VERSION)/bin/docker-compose
 IN_DOCKER       := REQUORUM_LAB_ENGINE=$(ENGINE) REQUORUM_LAB_COMPOSE=$(COMPOSE)
 
-FUZZTIME  := 10s
+# A number of inputs. With a duration, Go can report its own deadline as a failure of the target.
+FUZZTIME  := 50000x
 SOAK      := 4m
 ROUNDS    := 1000
 SEED      := $(shell date +%s)
@@ -126,7 +127,7 @@ $(STORES)/bin/minio:
 	@command -v micromamba >/dev/null || { echo "install micromamba: it brings the servers from conda-forge"; exit 1; }
 	micromamba create -y -q -p $(STORES) --override-channels -c conda-forge $(STORE_PACKAGES)
 
-fuzz: ## every fuzz target for a moment (FUZZTIME=10s)
+fuzz: ## every fuzz target for a moment (FUZZTIME=50000x, or a duration)
 	@grep -rlE --include='*_test.go' '^func Fuzz' . | while read -r file; do \
 	  for target in $$(sed -nE 's/^func (Fuzz[A-Za-z0-9_]*)\(.*/\1/p' "$$file"); do \
 	    echo "$$(dirname "$$file") $$target"; \
