@@ -174,6 +174,13 @@ func (s *site) confirmLostLog(c *call) bool {
 	return found != nil
 }
 
+// isAskedWhichCluster reports whether a call was refused because two clusters share the name. To the store, a copy that
+// was restored on other machines looks like a move, so only a person knows whose backups are meant.
+func (s *site) isAskedWhichCluster(c *call) bool {
+	offersOther := func(o command.Offer) bool { return slices.Contains(o.Args, "--other-cluster") }
+	return len(s.sites) > 1 && c.Code == command.ExitRefused && slices.ContainsFunc(c.offers(), offersOther)
+}
+
 // followAdvice runs check, and does what is printed until the cluster serves its data. This is invariant 4.
 func (s *site) followAdvice() {
 	s.note("\n# %s: the operator does what is printed", s.name)
@@ -187,11 +194,14 @@ func (s *site) followAdvice() {
 		return // nothing to restore from, or no advice to expect
 	}
 	broken := func() bool { return !s.serves() || s.wentBack() }
-	for steps := 0; broken(); steps++ {
+	for steps, most := 0, 3; broken(); steps++ {
 		if last.Code == -1 {
 			return // the machine may be too busy
 		}
-		if steps == 3 {
+		if s.isAskedWhichCluster(last) {
+			most = 4
+		}
+		if steps == most {
 			s.violate(4, "three printed commands do not lead to a serving cluster", "")
 			return
 		}
