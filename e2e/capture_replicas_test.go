@@ -2,7 +2,10 @@ package e2e
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -28,6 +31,11 @@ func TestCapturedByReplicas(t *testing.T) {
 	leader.WaitStderr(t, "capture has needed a backup")
 	s.replace("spool_dir: ", "spool_dir: "+t.TempDir()+" # ") // as on another machine
 	standby := s.start("serve", "--listen", "127.0.0.1:0")
+	election := coordination.Client(t)
+	until(t, "both replicas take part", func() bool {
+		found, err := election.Leases(t.Context())
+		return err == nil && len(found.Leases) == 2
+	})
 
 	writing, stop := context.WithCancel(t.Context())
 	var writer errgroup.Group
@@ -38,20 +46,29 @@ func TestCapturedByReplicas(t *testing.T) {
 		}
 		return err
 	})
-	awaitCapture := func(key string) {
+	awaitCapture := func() {
+		key := "/app/" + rand.Text()
 		etcdtest.Put(t, client, key, "precious")
 		until(t, key+" is stored", func() bool {
 			return strings.Contains(s.run("get", "dcs", key, "--at", "latest").Stdout, "precious")
 		})
 	}
-	awaitCapture("/app/first")
-	awaitCapture("/app/second")
-	if log := standby.Stderr.String(); strings.Contains(log, "changes are captured") {
-		t.Errorf("both replicas capture:\n%s", log)
+	var streams []string
+	until(t, "only one replica captures", func() bool {
+		streams = s.streamsWrittenDuring(func() {
+			for range 3 { // longer than an interval, in which each capture stores an object
+				awaitCapture()
+			}
+		})
+		return len(streams) == 1
+	})
+	// A hash of their leases shares the clusters among replicas, so the second one takes over in half of the runs.
+	if strings.Contains(standby.Stderr.String(), "stream="+streams[0]) {
+		t.Log("the second replica has taken over")
+		leader, standby = standby, leader
 	}
 	leader.Kill(t)
-	standby.WaitStderr(t, "capture has needed a backup")
-	awaitCapture("/app/third")
+	awaitCapture()
 	stop()
 	if err := writer.Wait(); err != nil {
 		t.Fatal(err)
@@ -64,4 +81,18 @@ func TestCapturedByReplicas(t *testing.T) {
 	s.run("list", "dcs").Exits(t, command.ExitOK, fmt.Sprint("every revision from 1 to ", last))
 	s.restore()
 	etcdtest.MustEqual(t, want, s.rows())
+}
+
+// streamsWrittenDuring returns the streams of captured changes that get new objects while work runs.
+func (s *site) streamsWrittenDuring(work func()) (streams []string) {
+	pattern := filepath.Join(s.storeDir(), "dcs/changes/*/0*")
+	before, _ := filepath.Glob(pattern) // the pattern is valid
+	work()
+	after, _ := filepath.Glob(pattern)
+	for _, object := range after {
+		if !slices.Contains(before, object) {
+			streams = append(streams, filepath.Base(filepath.Dir(object)))
+		}
+	}
+	return slices.Compact(streams)
 }
