@@ -89,13 +89,15 @@ func (r *call) unfinishedError(last *HostRun) error {
 	err := fmt.Errorf("run %s, a %s of %s begun at %s, is unfinished (%d of %d steps done): continue with %q",
 		last.Plan.Run, last.Plan.Kind, last.Plan.Source.ID, stamp(last.Plan.Started), last.Plan.progress(),
 		len(last.Plan.Steps), r.resumeCommand(last.Plan))
+	choices := []advice.Choice{{Command: last.Plan.resumedBy(r.requestFor(decide.Restore)), Note: "finishes that run"}}
 	if undo := r.commandLine("rollback"); undo != r.resumeCommand(last.Plan) {
 		err = fmt.Errorf("%w, or undo it with %q", err, undo)
+		choices = append(choices, advice.Choice{Command: r.command("rollback"), Note: "undoes that run"})
 	}
 	if last.Lock != nil && !last.LockDead {
 		return &LockedError{Member: last.Members[0], Lock: *last.Lock, Age: r.Now().Sub(last.Lock.Heartbeat)}
 	}
-	return err
+	return &advice.Error{Err: err, Offer: advice.Of(choices...)}
 }
 
 const passwordFlag = "--set-password"

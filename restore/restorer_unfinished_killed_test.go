@@ -14,6 +14,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -251,9 +252,11 @@ func TestKilledRollback(t *testing.T) {
 			b.kill(t, "restore", c.restore)
 			b.kill(t, "rollback", c.rollback)
 			b.reboot(t)
-			if _, err := b.restorer(nil, overHealthy).Run(t.Context()); err == nil || !strings.Contains(err.Error(),
-				`continue with "requorum rollback dcs"`) {
-				t.Errorf("a restore over an unfinished rollback: %v", err)
+			_, failure := b.restorer(nil, overHealthy).Run(t.Context())
+			offered, ok := errors.AsType[*advice.Error](failure)
+			if !ok || offered.Offer.Choices[0].Command.Verb != "rollback" ||
+				!strings.Contains(failure.Error(), `continue with "requorum rollback dcs"`) {
+				t.Errorf("a restore over an unfinished rollback does not offer to finish it: %v", failure)
 			}
 			if out, _, err := b.process("rollback", ""); err != nil {
 				t.Fatalf("the same rollback again: %v\n%s", err, out)
