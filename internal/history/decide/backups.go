@@ -38,9 +38,15 @@ func (f Facts) IsRival(other lineage.Backup) bool {
 	isRestored := line.Run != ""
 	isAccepted := line.Accepted && !line.Elsewhere && line.Line == current.Line && latest.Revision > 1
 	continues := line.ParentKnown && line.Parent == other.Line
-	isLeftBehind := (isRestored || isAccepted || continues) && !other.Time.After(line.Time)
+	isLeftBehind := (isRestored || isAccepted || continues) && f.precedes(other, line)
 	isOld := f.Now.Sub(other.Time) > Recent && latest.Time.After(other.Time)
 	return !isLeftBehind && !isOld && !other.IsBlank()
+}
+
+// precedes reports whether a backup was taken before a line was opened. Its time does not show that within one second,
+// or if clocks differ, but lines are always in order: see [catalog.OpenTime].
+func (f Facts) precedes(b lineage.Backup, line catalog.Line) bool {
+	return !b.Time.After(line.Time) && !f.line(b.Line).Time.After(line.Time)
 }
 
 // ConfirmationEndsRivalry reports whether the latest backup has no rival once a person confirms its line.
@@ -56,7 +62,7 @@ func (f Facts) ConfirmationEndsRivalry() bool {
 func (f Facts) isSuperseded(b lineage.Backup) bool {
 	return slices.ContainsFunc(f.Stores.Others, func(later lineage.Backup) bool {
 		line := f.line(later.Line)
-		return later.Line != b.Line && line.Run != "" && !later.Foreign && !later.Unsigned && !b.Time.After(line.Time) &&
+		return later.Line != b.Line && line.Run != "" && !later.Foreign && !later.Unsigned && f.precedes(b, line) &&
 			f.IsRival(later)
 	})
 }
