@@ -63,6 +63,30 @@ func TestOwnDiskAfterEmptyStart(t *testing.T) {
 	s.run("check", "dcs").Exits(t, command.ExitOK)
 }
 
+// No other restore can begin beside an unfinished run, so the advice for an empty start ends that run first.
+func TestEmptyStartDuringUnfinishedRollback(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 3}})
+	s.putEach("/data/", 5)
+	s.backup()
+	want := s.rows()
+	s.run("restore", "dcs", "--replace-healthy", "dcs", "--yes").Exits(t, command.ExitOK)
+	s.killed("stage", "rollback", "dcs", "--yes")
+	s.lose()
+	s.Start(t)
+	s.WaitHealthy(t)
+	s.Members[1].Kill(t)
+	s.Members[1].Wipe(t)
+
+	advice, all := s.critical("went_back")
+	if !strings.Contains(all, "is unfinished") || !strings.HasSuffix(advice, "rollback dcs") {
+		t.Fatalf("check does not begin with the unfinished run:\n%s", all)
+	}
+	refused := s.run("rollback", "dcs", "--yes").Exits(t, command.ExitRefused, "--discard-writes")
+	s.run(command.Offers(refused.Stderr)[0].Args...).Exits(t, command.ExitOK)
+	etcdtest.MustEqual(t, want, s.rows())
+}
+
 // The doubt that readiness had about the two histories ends with the restore of one of them.
 func TestReadinessAfterEmptyStart(t *testing.T) {
 	t.Parallel()

@@ -46,14 +46,17 @@ func (c *cluster) findTwoClusters() []Cause {
 }
 
 // DescribeGoneBack returns the cause for a cluster that went back, or nil. It also does so if another cause comes
-// first, or if the cluster has stopped since.
+// first, or if the cluster has stopped since. While a restore cannot begin, the choices are those that make way for it.
 func (f Facts) DescribeGoneBack() *Cause {
 	c := newCluster(f)
 	found := c.findGoneBack()
 	if len(found) == 0 {
 		return nil
 	}
-	if first := c.findHarmfulSettings(); len(first) > 0 {
+	if c.Unfinished != nil {
+		found[0].What += "; run " + c.Unfinished.ID + " is unfinished"
+	}
+	if first := slices.Concat(c.findUnfinished(), c.findHarmfulSettings()); len(first) > 0 {
 		found[0].Remedy, found[0].Otherwise = nil, first[0].Choices()
 	}
 	return &found[0]
