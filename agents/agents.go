@@ -195,6 +195,8 @@ type Baseline struct {
 	Missing []string        `json:"missing,omitempty"` // expected programs that did not answer
 	Detail  string          `json:"detail,omitempty"`  // a sentence for a person, or ""
 	Data    json.RawMessage `json:"data,omitempty"`    // what the kind needs in Verify
+	// Gone are those of Missing that [Known].Gone gives up. They are not stored, because that counts for one call.
+	Gone []string `json:"-"`
 	// Warnings are what a person must do before etcd opens.
 	Warnings []string `json:"warnings,omitempty"`
 	// Served reports that etcd has served since the plan. The restore sets it if it replaces a cluster that serves, and

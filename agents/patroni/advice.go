@@ -143,6 +143,21 @@ func (r *release) adviseMissing(s *sample, h hold, c choice) string {
 	return waits
 }
 
+// adviseAfterLoss returns what to do about the rows that only one node had.
+func (p *proof) adviseAfterLoss(node string) string {
+	lost := node + " had WAL that the primary lacks, which may contain committed rows. "
+	isGone := func(w answer) bool {
+		return machines(p.done.Gone).nameOf(w) != "" && (w.knownName() == node || w.label() == node)
+	}
+	if slices.ContainsFunc(p.absent, isGone) {
+		return lost + "Its machine is gone, so tell the database's owner"
+	}
+	return lost + "If that node's disk is lost, only tell the database's owner. If the disk exists, and you have no " +
+		"copy of its data directory, run `patronictl pause`, stop that node and copy it at once: Patroni may have " +
+		"rewound it already. Then start the node, and run `patronictl resume`. Start PostgreSQL on the copy, with " +
+		"another port and archive_mode=off, and compare its newest rows with the primary's"
+}
+
 // next returns what to do about a verdict, or "" if it is OK or contains the advice.
 func (p *proof) next(v agents.Verdict) string {
 	if v.OK || p.now == nil || v.Unfinished != "" {
@@ -150,12 +165,7 @@ func (p *proof) next(v agents.Verdict) string {
 	}
 	switch s, nodes := p.now.scope, p.base.atRisk(p.now.answers, p.release.furthest, nil, p.done.Gone); {
 	case v.Verdict == agents.DataLossSuspected || p.base.findGap(p.now) != nil:
-		return fmt.Sprintf("%s had WAL that the primary lacks, which may contain committed rows. If that node's disk "+
-			"is lost, only tell the database's owner. If the disk exists, and you have no copy of its data directory, "+
-			"run `patronictl pause`, stop that node and copy it at once: Patroni may have rewound it already. Then start "+
-			"the node, and run `patronictl resume`. Start PostgreSQL on the copy, with another port and "+
-			"archive_mode=off, and compare its newest rows with the primary's",
-			cmp.Or(p.loss(p.now).node, "the node that was further"))
+		return p.adviseAfterLoss(cmp.Or(p.loss(p.now).node, "the node that was further"))
 	case len(p.now.silent()) > 0 && len(nodes) > 0:
 		text := adviseCopy(nodes) + ". Then start Patroni on " + strings.Join(nodes, ", ") +
 			", or see why it cannot be asked: `systemctl status patroni` there"

@@ -256,6 +256,11 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 		return base, err
 	}
 	base.Missing = known.addAnswers(answers, leader, base.Served || base.Unwatched)
+	for _, w := range answers {
+		if machines(where.Gone).nameOf(w) != "" {
+			base.Gone = append(base.Gone, w.base)
+		}
+	}
 	base.Detail, base.Warnings = known.describe(answers), known.warnings(answers)
 	var err error
 	base.Data, err = json.Marshal(known)

@@ -137,7 +137,7 @@ func (p *proof) whyIncomparable() string {
 		known && slices.ContainsFunc(p.absent, func(w answer) bool { return w.base == last.URL }):
 		return fmt.Sprintf("%s was the last primary, and may have rows after %s", last.label(), last.Position)
 	case slices.ContainsFunc(p.absent, func(w answer) bool { return !p.base.excludes(w.base) }):
-		return fmt.Sprintf("a missing node may have been promoted, if %s was cut off before etcd was lost", leader)
+		return "a missing node may have been promoted" // if the leader was cut off before etcd was lost
 	case len(p.unasked) > 0:
 		return strings.Join(p.unasked, ", ") + " was not asked, and may have been promoted"
 	case p.base.mayMissSuccessor() && slices.ContainsFunc(p.base.Agents, func(n nodeState) bool {
@@ -166,8 +166,8 @@ func (p *proof) absenceCheck() agents.Check {
 		}
 	}
 	if gone = slices.Compact(slices.Sorted(slices.Values(gone))); len(gone) > 0 {
-		details = append(details, "gone: "+strings.Join(gone, ", ")+". If you ever recover such a machine, copy its "+
-			"data directory before Patroni starts there")
+		details = append(details, "gone: "+strings.Join(gone, ", ")+
+			". If one returns, copy its data directory before Patroni starts")
 	}
 	if len(silent) > 0 {
 		advice := "Start Patroni there"

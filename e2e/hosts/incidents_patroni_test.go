@@ -16,9 +16,9 @@ var patroniIncidents = []incident{
 	{row: 8, name: "started empty with Patroni", primary: "h2", happen: (*scene).startEmptyUnderPatroni,
 		cause: "empty", check: "FIRST: if the last primary is away", alert: emptyAlert, lines: 30},
 	{row: 9, name: "two replicas gone with Patroni", primary: "h1", happen: (*scene).destroyReplicas, flags: twoGone,
-		cause: "the quorum is lost", code: command.ExitPartly, alert: goneAlert, lines: 36},
+		cause: "the quorum is lost", code: command.ExitPartly, alert: goneAlert},
 	{row: 9, name: "primary gone with Patroni", primary: "h2", happen: (*scene).destroyPrimary, flags: twoGone,
-		cause: "the quorum is lost", code: command.ExitPartly, alert: goneAlert, lines: 45},
+		cause: "the quorum is lost", code: command.ExitPartly, alert: goneAlert, lines: 35},
 	{row: 10, name: "no space with Patroni", primary: "h2", prepare: (*scene).lowerQuota, happen: (*scene).reachQuota,
 		cause: "NOSPACE", check: "NOSPACE", alert: spaceAlert},
 }

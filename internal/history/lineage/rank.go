@@ -112,8 +112,13 @@ func DescribeGap(ranked []Disk, voters int) string {
 	case witnesses == 0:
 		return "no member's raft log could be read to its end: acknowledged writes in the missing parts are lost"
 	}
+	return DescribeFewLogs(witnesses, voters)
+}
+
+// DescribeFewLogs returns what [DescribeGap] says if the logs of too few voters were read.
+func DescribeFewLogs(read, voters int) string {
 	return fmt.Sprintf("the raft logs of only %d of %d members were read in full: writes that they lack are lost",
-		witnesses, voters)
+		read, voters)
 }
 
 // Table compares disks for a person. Each row begins with a line break.

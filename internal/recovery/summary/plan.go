@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
@@ -150,7 +151,8 @@ func (w *Writer) describeLoss(p restore.Plan) {
 	if note := strings.TrimPrefix(routineOfSource.ReplaceAllString(s.Note, ""), "; "); note != "" {
 		w.line("  Source: %s.", note)
 	}
-	if s.Gap != "" {
+	ofGoneAlone := lineage.DescribeFewLogs(len(p.Members), len(p.Members)+len(w.Gone)) // the caller has warned of that
+	if s.Gap != "" && s.Gap != ofGoneAlone {
 		w.line("  warning: %s", s.Gap)
 	}
 	if d := p.Discards; d != nil && (d.Revisions > 0 || !d.Known) {
@@ -178,10 +180,11 @@ func (w *Writer) describeAgents(p restore.Plan) {
 	for _, name := range names {
 		b := p.Gate[name]
 		first, _, _ := strings.Cut(b.Detail, "; ") // the positions of the nodes follow
+		silent := slices.DeleteFunc(slices.Clone(b.Missing), func(node string) bool { return slices.Contains(b.Gone, node) })
 		switch {
 		case w.resumes:
-		case len(b.Missing) > 0 && len(names) <= few:
-			w.line("  %s: %s. No answer from %s.", title(name), first, join(b.Missing))
+		case len(silent) > 0 && len(names) <= few:
+			w.line("  %s: %s. No answer from %s.", title(name), first, join(silent))
 		case len(names) <= few:
 			w.line("  %s: %s.", title(name), first)
 		case len(b.Missing) > 0:

@@ -65,8 +65,8 @@ func (w *Writer) Waiting(v agents.Verdict) {
 	}
 }
 
-// Report writes what the run has found since its plan, and the result. The caller adds the error of a failed run.
-func (w *Writer) Report(r restore.Report, cluster string) {
+// Findings writes what the run has found since its plan.
+func (w *Writer) Findings(r restore.Report) {
 	for _, m := range r.Members {
 		if !m.Healthy {
 			w.line("  NO  %s is not healthy: %s", m.Name, m.Detail)
@@ -82,6 +82,11 @@ func (w *Writer) Report(r restore.Report, cluster string) {
 	w.effect(r.Effect)
 	isInError := func(note string) bool { return r.OK && slices.Contains(r.Partly, note) }
 	w.Note(slices.DeleteFunc(slices.Clone(r.Notes), isInError)...)
+}
+
+// Report writes the findings and the result. The caller adds the error of a failed run.
+func (w *Writer) Report(r restore.Report, cluster string) {
+	w.Findings(r)
 	w.line("")
 	took := fmt.Sprintf("in %.0f s", max(1, r.RTOSeconds))
 	if slices.ContainsFunc(r.Agents, func(v agents.Verdict) bool { return len(failedChecks(v)) > 0 }) {

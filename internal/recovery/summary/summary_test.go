@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/agents/agentstest"
 	"github.com/requorum/requorum/internal/history/effect"
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
@@ -62,6 +63,25 @@ func TestPatroni(t *testing.T) {
 		if agentstest.Golden(t, fmt.Sprint("scopes", scopes), text); strings.Count(text, "\n") >= most {
 			t.Errorf("%d scopes need more than %d lines with the question:\n%s", scopes, most, text)
 		}
+	}
+}
+
+// The warning of --gone is not repeated, but it says nothing about other machines.
+func TestPlanWithoutGoneMachines(t *testing.T) {
+	describe := func(logs int, missing ...string) string {
+		p, _ := plainRestore(1)
+		p.Members, p.Source.Gap = p.Members[:2], lineage.DescribeFewLogs(logs, 5)
+		p.Gate["patroni /service/db0"] = agents.Baseline{Detail: "pg1 leads", Missing: missing, Gone: []string{"pg3"}}
+		var out strings.Builder
+		(&Writer{Out: &out, Now: taken, Gone: []string{"etcd3", "etcd4", "etcd5"}}).Plan(p)
+		return out.String()
+	}
+	if text := describe(2, "pg3"); strings.Contains(text, "raft logs") || strings.Contains(text, "No answer") {
+		t.Errorf("only gone machines are missing:\n%s", text)
+	}
+	text := describe(1, "pg2", "pg3")
+	if !strings.Contains(text, "raft logs of only 1 of 5") || !strings.Contains(text, "No answer from pg2.") {
+		t.Errorf("another machine is missing too:\n%s", text)
 	}
 }
 

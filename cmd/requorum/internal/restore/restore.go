@@ -4,13 +4,16 @@ package restore
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/internal/text/safetext"
@@ -149,6 +152,18 @@ func showRestore(t *wiring.Target, report restore.Report, err error) error {
 	if t.JSON() {
 		return t.PrintResult(report, err)
 	}
+	if t.Brief != nil && errors.Is(err, restore.ErrPartly) && repairTellsResult(t, report) {
+		t.Brief.Findings(report)
+		return cli.CodeError{Code: cli.ExitPartly}
+	}
 	ShowReport(t, report)
 	return err
+}
+
+// repairTellsResult reports whether a repair goes on to say all that the result would: that machines are gone, and how
+// to replace them. It does not know the steps for a control plane.
+func repairTellsResult(t *wiring.Target, report restore.Report) bool {
+	isStaticPod := func(m config.Member) bool { return m.Service.StaticPod != "" }
+	return t.IsRemedy && len(report.Gone) > 0 && slices.Equal(report.PartlyKinds, []string{"left_out"}) &&
+		!slices.ContainsFunc(t.Cluster.Members, isStaticPod)
 }
