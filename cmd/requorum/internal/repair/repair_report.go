@@ -244,6 +244,8 @@ func (r *repairRun) judge(result repair.Result, report repaired) (outcome string
 		return "serves without " + missing + ": only you know which of these commands is right", cli.ExitRefused
 	case result.Unanswered:
 		return "is not repaired: only you know which of these commands is right", cli.ExitRefused
+	case slices.ContainsFunc(r.steps, r.hasHelped) && missing != "":
+		return "serves without " + missing + ", so it is only partly repaired", cli.ExitPartly
 	case slices.ContainsFunc(r.steps, r.hasHelped) && result.Quorum == decide.QuorumYes:
 		return "serves, but is only partly repaired", cli.ExitPartly
 	case missing != "":
