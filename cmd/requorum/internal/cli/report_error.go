@@ -155,7 +155,7 @@ func AdviceIn(err error) string {
 	var store *storage.Error
 	switch {
 	case len(flags) > 0:
-		return strings.Join(flags, " ")
+		return strings.Join(slices.Compact(flags), " ")
 	case errors.As(err, &stopped) && len(stopped.Next) > 0:
 		return strings.Join(stopped.Next, "; or ")
 	case errors.As(err, &problems) && len(problems) > 0:
