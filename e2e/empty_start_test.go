@@ -63,7 +63,7 @@ func TestOwnDiskAfterEmptyStart(t *testing.T) {
 	s.run("check", "dcs").Exits(t, command.ExitOK)
 }
 
-// No other restore can begin beside an unfinished run, so the advice for an empty start ends that run first.
+// No restore can begin beside an unfinished rollback, so the advice for an empty start ends that run first.
 func TestEmptyStartDuringUnfinishedRollback(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 3}})
@@ -85,6 +85,38 @@ func TestEmptyStartDuringUnfinishedRollback(t *testing.T) {
 	refused := s.run("rollback", "dcs", "--yes").Exits(t, command.ExitRefused, "--discard-writes")
 	s.run(command.Offers(refused.Stderr)[0].Args...).Exits(t, command.ExitOK)
 	etcdtest.MustEqual(t, want, s.rows())
+}
+
+// The restore that is offered for an empty start takes the place of other unfinished runs.
+func TestEmptyStartDuringUnfinishedRun(t *testing.T) {
+	t.Parallel()
+	restore := []string{"restore", "dcs", "--replace-healthy", "dcs", "--yes"}
+	for name, interrupt := range map[string]func(*site){
+		"staged restore":  func(s *site) { s.killed("stage", restore...) },
+		"started restore": func(s *site) { s.killed("start", restore...) },
+		"replacement": func(s *site) {
+			s.Members[2].Kill(s.t)
+			s.Members[2].Wipe(s.t)
+			s.killReplacement(s.Members[2], "allow")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 3}})
+			s.putEach("/data/", 5)
+			s.backup()
+			want := s.rows()
+			interrupt(s)
+			s.lose()
+			s.Start(t)
+			s.WaitHealthy(t)
+
+			s.run("repair", "--yes").Exits(t, command.ExitRefused, "started empty", "--replace-healthy")
+			advice, _ := s.critical("went_back")
+			s.paste(advice, "restore", "--yes")
+			etcdtest.MustEqual(t, want, s.rows())
+		})
+	}
 }
 
 // The doubt that readiness had about the two histories ends with the restore of one of them.

@@ -53,10 +53,10 @@ func (f Facts) DescribeGoneBack() *Cause {
 	if len(found) == 0 {
 		return nil
 	}
-	if c.Unfinished != nil {
-		found[0].What += "; run " + c.Unfinished.ID + " is unfinished"
-	}
-	if first := slices.Concat(c.findUnfinished(), c.findHarmfulSettings()); len(first) > 0 {
+	if run := c.findUnfinished(); len(run) > 0 && c.Unfinished != nil {
+		found[0].What += "; " + run[0].What
+		found[0].Remedy, found[0].Otherwise = nil, run[0].Choices()
+	} else if first := c.findHarmfulSettings(); len(first) > 0 {
 		found[0].Remedy, found[0].Otherwise = nil, first[0].Choices()
 	}
 	return &found[0]

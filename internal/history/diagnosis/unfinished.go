@@ -23,6 +23,8 @@ func (c *cluster) findUnfinished() []Cause {
 	found := Cause{Kind: Unfinished, IsOfQuorum: !c.serves(), What: "run " + run.ID + " is unfinished",
 		Remedy: &advice.Choice{Command: run.Resume, Note: "finishes it"}}
 	switch {
+	case c.WentBack != nil && c.serves() && run.Resume.Verb != string(decide.Rollback):
+		return nil // the restore of the lost data takes its place
 	case run.Resume.Verb == string(decide.ReplaceMember):
 		return c.orderReplacement(found, run.Resume.Args[1])
 	case run.IsNeedless && c.serves():
