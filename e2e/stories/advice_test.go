@@ -202,7 +202,7 @@ func (s *site) followAdvice() {
 			most = 4
 		}
 		if steps == most {
-			s.violate(4, "three printed commands do not lead to a serving cluster", "")
+			s.violate(4, "the printed commands do not lead to a serving cluster", "after %d commands", most)
 			return
 		}
 		if s.confirmLostLog(last) {
