@@ -170,6 +170,9 @@ func (l *life) prepareMachines() {
 func (l *life) logAfterFailure() {
 	if first := l.all[0]; l.t.Failed() {
 		l.t.Logf("%s\n%s", first.read(l.t, packagedConfig), first.lastLog("requorum"))
+		for _, h := range l.all {
+			l.t.Log(h.lastLog("etcd"))
+		}
 	}
 }
 
