@@ -26,6 +26,7 @@ type debian struct {
 	system    string // the lower layers of its disk
 	equipment equipment
 	booted    bool // once at least
+	cgroups   cgroups
 }
 
 // equipment is what a host gets from this machine at each boot.
@@ -160,6 +161,8 @@ func (s *site) debian(t testing.TB, system string, n int) *debian {
 func (s *site) equippedDebian(t testing.TB, system string, e equipment, n int) *debian {
 	t.Helper()
 	h := &debian{host: s.place(t, fmt.Sprintf("h%d", n), network+strconv.Itoa(n+10)), system: system, equipment: e}
+	h.cgroups = newCgroups(t, h.ns)
+	s.cgroups = append(s.cgroups, h.cgroups...)
 	h.state, h.tmp = h.disk("root", debianData+".requorum"), h.disk("root", "/var/tmp")
 	h.bin = h.disk("root", "/usr/local/bin")
 	h.createDisk(t)
@@ -290,7 +293,7 @@ func boot(t testing.TB, hosts ...*debian) {
 	t.Helper()
 	for _, h := range hosts {
 		h.mend(t)
-		h.program.Start(t, h.bootCommand()...)
+		h.program.Start(t, h.cgroups.enter(h.bootCommand())...)
 	}
 	begun := time.Now()
 	for _, h := range hosts {

@@ -38,6 +38,8 @@ type site struct {
 
 	key   gossh.Signer    // what the hosts let in
 	certs *etcdtest.Certs // with which etcd serves its clients; nil without TLS
+
+	cgroups []string // of its hosts with systemd
 }
 
 const (
@@ -81,7 +83,12 @@ func newSite(t testing.TB, hosts int) *site {
 	id := strconv.Itoa(os.Getpid()) + "-" + strings.ToLower(rand.Text()[:4])
 	s.desk, s.net = prefix+id+"-desk", prefix+id+"-net"
 	s.view = s.desk
-	t.Cleanup(func() { s.remove(t) })
+	t.Cleanup(func() {
+		s.remove(t)
+		for _, dir := range s.cgroups {
+			removeCgroup(t, dir)
+		}
+	})
 	s.key = newKey(t, filepath.Join(s.dir, "id_ed25519"))
 	ip(t, "netns", "add", s.net)
 	in(t, s.net, "ip", "link", "add", "switch", "type", "bridge")
