@@ -197,7 +197,10 @@ func (c combination) run(t *testing.T) {
 	c.change(l)
 	if l.version < "4" && c[synchronous] == "true" {
 		// If a standby leaves before the key names it, Patroni 3.0 lets commits wait for it forever.
-		l.until("a new synchronous standby", func() bool { return l.syncStandby() != "" && l.syncStandby() != "b" })
+		l.until("a new synchronous standby", func() bool {
+			standby := l.syncStandby()
+			return standby != "" && standby != "b"
+		})
 	}
 	l.shutOut("a")
 	l.writer.more(150)
