@@ -9,6 +9,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/history/lineage"
 )
 
 // planReplace plans the replacement, from the cluster and the member's host.
@@ -84,7 +85,8 @@ func (pl *planner) planReplace(ctx context.Context, name string) (Plan, error) {
 	return plan, obstacles(plan.Checks, decide.Assess(facts, request))
 }
 
-// checkReplacement finds the member in the cluster, and checks that the others have a quorum without it.
+// checkReplacement finds the member in the cluster, and checks that the others have a quorum without it. The
+// member is stopped first, and counts for the quorum that decides on its removal.
 func (pl *planner) checkReplacement(plan *Plan, o *observation, members []cluster.Member) (checks []Check) {
 	target := pl.targets()[0]
 	add := func(status CheckStatus, name, format string, args ...any) {
@@ -105,7 +107,8 @@ func (pl *planner) checkReplacement(plan *Plan, o *observation, members []cluste
 			}
 		}
 	}
-	quorum := len(rep.Voters)/2 + 1
+	quorum := lineage.Majority(len(rep.Voters))
+	isVoter := slices.ContainsFunc(members, func(m cluster.Member) bool { return target.is(m) && !m.IsLearner })
 	switch {
 	case len(rep.Voters) == 0:
 		add(CheckFailed, "quorum", "%s is the only member: a restore rebuilds it: %s", target.Name,
@@ -114,6 +117,9 @@ func (pl *planner) checkReplacement(plan *Plan, o *observation, members []cluste
 		add(CheckFailed, "quorum", "without %s the cluster has %d voting members, of which %d serve (%s), and %d are "+
 			"needed: bring one back first",
 			target.Name, len(rep.Voters), len(rep.Serving), strings.Join(rep.Serving, ", "), quorum)
+	case isVoter && len(rep.Serving) < lineage.Majority(len(rep.Voters)+1):
+		add(CheckFailed, "quorum", "the cluster would lose its quorum when %s stops, with %d of %d voting members left: "+
+			"bring back or add another member first", target.Name, len(rep.Serving), len(rep.Voters)+1)
 	default:
 		add(CheckOK, "quorum", "without %s, %d of %d voting members serve, %d are needed; until the new one "+
 			"has its vote %d more may be lost",
