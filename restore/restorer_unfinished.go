@@ -29,8 +29,8 @@ type outdatedRun struct {
 // note describes for a person what happens to the run.
 func (u *outdatedRun) note() string {
 	if u.opened {
-		return fmt.Sprintf("run %s of %s had started its cluster and cannot be resumed: %s. "+
-			"It is ended, and the restore is planned anew", u.plan.Run, stamp(u.plan.Started), u.why)
+		return fmt.Sprintf("run %s of %s cannot be resumed: %s. It is ended, and the restore is planned anew",
+			u.plan.Run, stamp(u.plan.Started), u.why)
 	}
 	return fmt.Sprintf("run %s of %s had changed no data dir and is planned anew: %s",
 		u.plan.Run, stamp(u.plan.Started), u.why)
