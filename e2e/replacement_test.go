@@ -239,3 +239,44 @@ func TestRestoreCannotContinueWithoutAMember(t *testing.T) {
 	s.run("restore", "dcs", "--yes", "--without", "etcd3").Exits(t, command.ExitError, "rollback dcs --without etcd3")
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK)
 }
+
+// etcd removes one of two voters only with the votes of both.
+func TestReplacementKeepsTheQuorumOfTwoVoters(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.backup()
+	s.killReplacement(s.loseThird(), "remove")
+	s.run("rollback", "dcs", "--yes").Exits(t, command.ExitOK)
+	m := s.Members[1]
+	s.run("replace-member", "dcs", m.Name, "--yes", "--replace-healthy", m.Name).
+		Exits(t, command.ExitError, "would lose its quorum", "nothing was changed")
+	m.WaitHealthy(t)
+
+	s.run("replace-member", "dcs", s.Members[2].Name, "--yes").Exits(t, command.ExitOK)
+	s.run("replace-member", "dcs", m.Name, "--plan", "--replace-healthy", m.Name).Exits(t, command.ExitOK)
+}
+
+// A replacement has stopped a member with good data, and forbids its start. Then another member fails.
+func TestRepairWhileAReplacementForbidsAStart(t *testing.T) {
+	t.Parallel()
+	for name, isWiped := range map[string]bool{"stopped": false, "wiped": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t, siteOptions{})
+			s.backup()
+			s.put(1, 3)
+			want, other, replaced := s.rows(), s.Members[1], s.Members[2]
+			s.killReplacement(replaced, "stop", "--replace-healthy", replaced.Name)
+			other.Kill(t)
+			remedy := "etcd is started on " + other.Name
+			if isWiped {
+				other.Wipe(t)
+				remedy = "Repair: restore"
+			}
+			s.run("repair", "--yes").Exits(t, command.ExitOK, remedy, "dcs is repaired")
+			s.hasMembers(3, 0)
+			etcdtest.MustEqual(t, want, s.rows())
+			s.settled()
+		})
+	}
+}

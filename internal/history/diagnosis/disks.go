@@ -249,8 +249,8 @@ func (c *cluster) bestDatabase() (best *Disk) {
 
 // chooseStarters returns the members to start so that the cluster gets a quorum, and elects a leader with every write
 // of the best log. It returns nil if that is impossible. Members that are behind are left out where they could elect
-// one of their own; they are started once the cluster serves.
-func (c *cluster) chooseStarters() (names []string) {
+// one of their own; they are started once the cluster serves. without is a member that stays stopped, or "".
+func (c *cluster) chooseStarters(without string) (names []string) {
 	majority := lineage.Majority(c.size)
 	votes, lesser, hasComplete := 0, 0, false
 	add := func(v voter) {
@@ -267,7 +267,7 @@ func (c *cluster) chooseStarters() (names []string) {
 	}
 	for _, wanted := range []standing{complete, behind} {
 		for _, v := range c.voters {
-			if v.standing == wanted && c.mayStart(v) && (wanted == complete || lesser < majority-1) {
+			if v.standing == wanted && v.Name != without && c.mayStart(v) && (wanted == complete || lesser < majority-1) {
 				add(v)
 				names = append(names, v.Name)
 			}

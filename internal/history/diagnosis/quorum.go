@@ -30,16 +30,19 @@ func (c *cluster) explainQuorumLoss() Cause {
 	}
 	starters, unread := c.startersWithoutLoss(), c.findUnread()
 	mustHold := c.Agents.UndoneRun != "" || c.Agents.Promote && !c.Agents.PrimariesWait
+	allowed := slices.DeleteFunc(slices.Clone(starters), func(name string) bool { return name == c.memberInReplacement() })
 	moved := c.membersWith(func(m Member) bool { return m.Machine != nil && m.Machine.WasAt != "" })
 	switch {
-	case len(starters) > 0 && !mustHold && len(moved) == 0:
-		return c.askIfStoresAreMissed(c.start(starters, c.describeLossOfStart()))
+	case len(allowed) > 0 && !mustHold && len(moved) == 0:
+		return c.askIfStoresAreMissed(c.start(allowed, c.describeLossOfStart()))
 	case len(c.obstacles) > 0 || slices.ContainsFunc(c.Members, Member.refuses):
 		return c.describeWait()
 	case len(unread) > 0:
 		return c.describeUnread(unread)
 	case len(moved) > 0:
 		return c.describeMove(moved)
+	case len(starters) > 0 && !mustHold:
+		return c.askIfStoresAreMissed(c.describeForbiddenStart())
 	case len(starters) > 0:
 		return c.askIfStoresAreMissed(c.describeHeldStart(starters))
 	}
@@ -55,7 +58,10 @@ func (c *cluster) startersWithoutLoss() []string {
 	if !c.hasEnoughWitnesses() || hasOtherWrites || isUnconfirmed || c.isBehindStores() || c.hasRivalHistory() {
 		return nil
 	}
-	return c.chooseStarters()
+	if others := c.chooseStarters(c.memberInReplacement()); len(others) > 0 {
+		return others
+	}
+	return c.chooseStarters("")
 }
 
 // hasEnoughWitnesses reports whether every acknowledged write is in a raft log that was read.
@@ -305,7 +311,7 @@ func (c *cluster) describeLoss() Cause {
 	if c.isBehindStores() {
 		found = append(found, "the best disk is older than what the stores have")
 	}
-	restore := c.run("restore").Noting("rebuilds the cluster from the newest backup or disk").Keeping("the old data dirs")
+	restore := c.rebuild()
 	if !c.hasEnoughWitnesses() {
 		without := c.votersWith(func(v voter) bool { return !v.isWitness() })
 		restore = restore.Losing("any writes that only " + list(without) + " had, and no store has")
@@ -322,6 +328,10 @@ func (c *cluster) describeLoss() Cause {
 			Otherwise: append(c.byHand("see in etcd's logs why the members do not find each other"),
 				restore.OnlyIf("their data is the cause"))}
 	}
+}
+
+func (c *cluster) rebuild() advice.Choice {
+	return c.run("restore").Noting("rebuilds the cluster from the newest backup or disk").Keeping("the old data dirs")
 }
 
 // mayRunAsItIs reports whether members that could run on their data would be a cluster with every known write.

@@ -25,8 +25,8 @@ func (c *cluster) findUnfinished() []Cause {
 	switch {
 	case c.WentBack != nil && c.serves() && run.Resume.Verb != string(decide.Rollback):
 		return nil // the restore of the lost data takes its place
-	case run.Resume.Verb == string(decide.ReplaceMember):
-		return c.orderReplacement(found, run.Resume.Args[1])
+	case c.memberInReplacement() != "":
+		return c.orderReplacement(found, c.memberInReplacement())
 	case run.IsNeedless && c.serves():
 		found.Remedy = new(c.run("rollback").Noting("undoes it, while etcd continues to serve"))
 	case !c.serves():
@@ -53,6 +53,23 @@ func (c *cluster) mindLostMachines(unfinished Cause) []Cause {
 			Noting("undoes it on the other members, before the next remedy"))
 	}
 	return []Cause{unfinished}
+}
+
+// memberInReplacement returns the member of an unfinished replacement, or "". Its host refuses to start it.
+func (f Facts) memberInReplacement() string {
+	if run := f.Unfinished; run != nil && run.Resume.Verb == string(decide.ReplaceMember) {
+		return run.Resume.Args[1]
+	}
+	return ""
+}
+
+// describeForbiddenStart proposes a restore if the quorum needs the member of an unfinished replacement. A restore ends
+// that run at any step, and a rollback needs a quorum once the removal has begun.
+func (c *cluster) describeForbiddenStart() Cause {
+	member := c.memberInReplacement()
+	return Cause{Kind: QuorumLost, Members: []string{member},
+		What:   "the quorum is lost: it needs " + member + ", which the unfinished run " + c.Unfinished.ID + " keeps stopped",
+		Remedy: new(c.rebuild())}
 }
 
 // orderReplacement puts an unfinished replacement after the remedies that it needs: a quorum, members that run, and
