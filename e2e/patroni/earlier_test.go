@@ -110,13 +110,14 @@ func TestEarlierHoldHidesThePrimary(t *testing.T) {
 	present := l.program
 	l.program = earlier
 	l.lagAfterBackup()
-	repair := l.killInEarlierHold("b", "a")
-	l.program = present
-	// Patroni may repeat the crash recovery, which takes its settings from this file. An ordinary start does not.
+	// Every crash recovery must fail, also one that is under way at the repair. It takes its settings from this file,
+	// and an ordinary start does not.
 	options := filepath.Join(l.node("b").dataDir(), "postmaster.opts")
 	if err := os.WriteFile(options, []byte(`postgres "-D" "." "--no_such_setting=1"`), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	repair := l.killInEarlierHold("b", "a")
+	l.program = present
 	repair()
 	l.until("PostgreSQL to start on b", func() bool { r, _ := l.node("b").ask("/patroni"); return r.State == "running" })
 	l.requorum("restore", "dcs", "--yes", "--open-paused", "--agent-deadline", "30s").Exits(t, command.ExitAgents,
