@@ -94,8 +94,13 @@ func (e *Engine) LastRun(ctx context.Context, c Container) fatal.Run {
 	if c.State.OOMKilled {
 		run.Exit = fatal.OutOfMemory
 	}
-	output, err := e.run(ctx, "logs", "--tail", strconv.Itoa(fatal.MaxLines), "--since",
-		c.State.StartedAt.Format(time.RFC3339Nano), "--", c.Name())
+	args := []string{"logs", "--tail", strconv.Itoa(fatal.MaxLines), "--since", c.State.StartedAt.Format(time.RFC3339Nano)}
+	// The next run may have begun by now. Only before a restart does Docker take FinishedAt after it has logged the last
+	// line.
+	if c.State.Restarting {
+		args = append(args, "--until", c.State.FinishedAt.Format(time.RFC3339Nano))
+	}
+	output, err := e.run(ctx, append(args, "--", c.Name())...)
 	if err == nil {
 		run.Output = fatal.Lines(string(output))
 	}

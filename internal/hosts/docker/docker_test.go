@@ -167,6 +167,22 @@ func TestLastRun(t *testing.T) {
 	}
 }
 
+// Docker can restart a container between its inspection and the reading of its log.
+func TestLastRunEndsBeforeTheRestart(t *testing.T) {
+	const start = `{"level":"info","ts":"2026-01-02T03:04:05Z","msg":"Running: "}` + "\n"
+	e := New(func(_ context.Context, args ...string) ([]byte, error) {
+		log := start + "panic: wal: torn\n"
+		if !strings.Contains(strings.Join(args, " "), "--until 2026-01-02T03:04:06.5Z") {
+			log += start
+		}
+		return []byte(log), nil
+	})
+	c := containerOf(t, `"State": {"Restarting": true, "ExitCode": 2, "FinishedAt": "2026-01-02T03:04:06.5Z"}`)
+	if end := e.LastRun(t.Context(), c).End(); end == nil || end.Fault != fatal.Data {
+		t.Errorf("%+v, want a fault of the data", end)
+	}
+}
+
 func TestPodmanIsNamed(t *testing.T) {
 	shim := answering(map[string]string{"context inspect": "", "--version": "podman version 4.3.1\n"})
 	if _, err := shim.Locate(t.Context()); !strings.Contains(fmt.Sprint(err), "podman start NAME") {
