@@ -110,6 +110,7 @@ func (f failedStart) play(t *testing.T) (code int, took time.Duration) {
 		r.Exits(t, command.ExitOK, "Repair: "+f.remedy+";")
 	} else {
 		r.Exits(t, command.ExitError)
+		s.awaitFailedStart(h) // systemd may still be trying, and would start the mended etcd before repair does
 		s.shell("test ! -e "+debianData+".requorum; "+f.mend, h)
 		s.requorum("repair").Exits(t, command.ExitOK, "etcd is started on "+h.name)
 	}
@@ -160,9 +161,13 @@ func (s *scene) changeUnit(h *debian, name, lines string) {
 	h.exec(s.t, "systemctl", "daemon-reload")
 }
 
-// startAndFail starts etcd, and waits until systemd has given up, or waits before the next start.
 func (s *scene) startAndFail(h *debian) {
 	s.shell("systemctl reset-failed etcd; systemctl start --no-block etcd", h)
+	s.awaitFailedStart(h)
+}
+
+// awaitFailedStart returns when systemd has given up, or waits for long before the next start.
+func (s *scene) awaitFailedStart(h *debian) {
 	until(s.t, "the start to fail", func() bool {
 		state := h.unit(s.t, "etcd", "SubState")
 		return state == "failed" || state == "auto-restart" && h.unit(s.t, "etcd", "RestartUSec") != "10ms"
