@@ -72,10 +72,7 @@ func (r *Repository) copyFrom(ctx context.Context, from, to Named, snap catalog.
 	if err != nil {
 		return err
 	}
-	objects := []catalog.Object{m.Data}
-	if m.Facts != nil {
-		objects = append(objects, *m.Facts)
-	}
+	objects := objectsOf(m)
 	if err := r.copyLine(ctx, from, to, snap.Line); err != nil {
 		return err
 	}
@@ -111,31 +108,10 @@ func (r *Repository) copyFrom(ctx context.Context, from, to Named, snap catalog.
 	if err := r.copyMarks(ctx, from, to, snap.ID); err != nil {
 		return err
 	}
-	if err := put(ctx, to.Store, snap.ManifestKey(), manifest); err != nil {
-		return &localError{&StoreError{to.Name, err}}
+	if err := publish(ctx, to, snap, objects, manifest); err != nil {
+		return &localError{err}
 	}
 	r.extendLine(ctx, to, snap.Line)
-	if len(there) > 0 {
-		return r.checkUploaded(ctx, to, snap, objects)
-	}
-	return nil
-}
-
-// checkUploaded checks that objects of an earlier attempt still exist. Before the manifest existed, a sweep could
-// remove them. Then checkUploaded removes the manifest.
-func (r *Repository) checkUploaded(ctx context.Context, to Named, snap catalog.Snapshot,
-	objects []catalog.Object) error {
-	there, err := sizes(ctx, to, snap)
-	if err != nil {
-		return &localError{&StoreError{to.Name, err}}
-	}
-	for _, o := range objects {
-		if _, ok := there[o.Key]; !ok {
-			err := to.Store.Delete(ctx, snap.ManifestKey())
-			return &localError{errors.Join(&StoreError{to.Name,
-				fmt.Errorf("%s was removed while the copy was made, as a leftover: copy again", o.Key)}, err)}
-		}
-	}
 	return nil
 }
 

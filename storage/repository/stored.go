@@ -27,13 +27,9 @@ func (r *Repository) Stored(ctx context.Context, snap catalog.Snapshot, m catalo
 	if err != nil {
 		return err
 	}
-	objects := []catalog.Object{m.Data}
-	if m.Facts != nil {
-		objects = append(objects, *m.Facts)
-	}
 	var errs []error
 	for _, s := range stores {
-		for _, o := range objects {
+		for _, o := range objectsOf(m) {
 			if err := r.storedObject(ctx, s, snap, o, progress); err != nil {
 				errs = append(errs, err)
 			}

@@ -232,8 +232,7 @@ func (u *Upload) commit(ctx context.Context, m catalog.Manifest) (catalog.Manife
 		m.Codec, m.Recipients = catalog.CodecZstdAge, seal.Names(u.r.recipients)
 	}
 	m.Proofs = append(m.Proofs[:len(m.Proofs):len(m.Proofs)], proof)
-	key := u.snap.ManifestKey()
-	if err := m.Check(key); err != nil {
+	if err := m.Check(u.snap.ManifestKey()); err != nil {
 		return m, err
 	}
 	if err := u.r.trust.SignManifest(ctx, &m); err != nil {
@@ -249,8 +248,8 @@ func (u *Upload) commit(ctx context.Context, m catalog.Manifest) (catalog.Manife
 	if ctx.Err() != nil {
 		return m, context.Cause(ctx)
 	}
-	if err := put(ctx, u.store.Store, key, b); err != nil {
-		return m, &StoreError{u.store.Name, err}
+	if err := publish(ctx, u.store, u.snap, objectsOf(m), b); err != nil {
+		return m, err
 	}
 	u.snap.Committed, u.snap.Stores = true, []string{u.store.Name}
 	u.r.extendLine(ctx, u.store, m.Line)
