@@ -249,7 +249,8 @@ func TestReplacementKeepsTheQuorumOfTwoVoters(t *testing.T) {
 	s.run("rollback", "dcs", "--yes").Exits(t, command.ExitOK)
 	m := s.Members[1]
 	s.run("replace-member", "dcs", m.Name, "--yes", "--replace-healthy", m.Name).
-		Exits(t, command.ExitError, "would lose its quorum", "nothing was changed")
+		Exits(t, command.ExitError, "checks failed; nothing was changed", "would lose its quorum",
+			"configure a third member", "replace-member dcs NAME")
 	m.WaitHealthy(t)
 
 	s.run("replace-member", "dcs", s.Members[2].Name, "--yes").Exits(t, command.ExitOK)

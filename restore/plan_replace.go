@@ -118,8 +118,12 @@ func (pl *planner) checkReplacement(plan *Plan, o *observation, members []cluste
 			"needed: bring one back first",
 			target.Name, len(rep.Voters), len(rep.Serving), strings.Join(rep.Serving, ", "), quorum)
 	case isVoter && len(rep.Serving) < lineage.Majority(len(rep.Voters)+1):
-		add(CheckFailed, "quorum", "the cluster would lose its quorum when %s stops, with %d of %d voting members left: "+
-			"bring back or add another member first", target.Name, len(rep.Serving), len(rep.Voters)+1)
+		remedy := "bring one back first"
+		if len(rep.Serving) == len(rep.Voters) {
+			remedy = "configure a third member, and add it first: " + pl.replaceCommand("NAME")
+		}
+		add(CheckFailed, "quorum", "the cluster would lose its quorum when %s stops, with %d of %d voting members left: %s",
+			target.Name, len(rep.Serving), len(rep.Voters)+1, remedy)
 	default:
 		add(CheckOK, "quorum", "without %s, %d of %d voting members serve, %d are needed; until the new one "+
 			"has its vote %d more may be lost",

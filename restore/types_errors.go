@@ -53,7 +53,7 @@ type ChecksError struct{ Checks []Check }
 
 func (e *ChecksError) Error() string {
 	var b strings.Builder
-	b.WriteString("checks before the restore failed; nothing was changed:")
+	b.WriteString("checks failed; nothing was changed:")
 	for _, c := range e.Checks {
 		if c.Status != CheckFailed {
 			continue
