@@ -44,6 +44,9 @@ func TestEnd(t *testing.T) {
 		"an empty member does not blame its machine": {
 			output: record("fatal", "discovery failed", "member 1 has already been bootstrapped"),
 			want:   End{Line: "discovery failed: member 1 has already been bootstrapped"}},
+		"a removed member does not blame its listener": {
+			output: begins + record("fatal", "listener failed", "server is stopping"), exit: Failure,
+			want: End{Line: "status"}},
 		"3.4 in the journal": {output: "etcd Version: 3.4.23\n<2>walpb: crc mismatch\n",
 			want: End{Line: "walpb: crc mismatch", Fault: Data}},
 		"the console format": {output: "2026-01-02T03:04:05Z\tfatal\ta/b.go:1\tfailed\t{\"error\": \"wal: torn\"}\n",

@@ -104,8 +104,15 @@ func (l line) beginsStack() bool { return !l.isRecord() && l.hasPrefix("goroutin
 
 func (l line) isOfRuntime() bool { return !l.isRecord() && l.hasPrefix("panic: ", "fatal error: ") }
 
-// isLastWords reports whether etcd ends after the line. It logs wrong settings at a lower level.
+// followsStop reports whether a part of etcd has failed only because the server had stopped before it was ready, as
+// that of a removed member does. Chance decides whether etcd logs this, or ends with success.
+func (l line) followsStop() bool { return strings.HasSuffix(l.text, ": server is stopping") }
+
+// isLastWords reports whether the line says why etcd ends. It logs wrong settings at a lower level.
 func (l line) isLastWords() bool {
+	if l.followsStop() {
+		return false
+	}
 	return l.level == panicLevel || l.level == fatalLevel || l.level == criticalLevel || l.isOfRuntime() ||
 		l.hasPrefix("failed to verify flags", "error verifying flags")
 }
