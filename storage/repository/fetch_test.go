@@ -411,7 +411,8 @@ func TestCopySwept(t *testing.T) {
 		return nil
 	}
 	r = open(t, Options{Stores: named(first, storagetest.Break(second, storagetest.Faults{Put: sweep}))})
-	if err := r.Copy(t.Context(), snap, "offsite", nil); !errors.Is(err, errVanished) {
+	if err := r.Copy(t.Context(), snap, "offsite", nil); !errors.Is(err, errVanished) ||
+		!strings.Contains(err.Error(), "try again") {
 		t.Errorf("the data was swept meanwhile: %v", err)
 	}
 	if got := list(t, r); len(got) != 1 || len(got[0].Stores) != 1 {
