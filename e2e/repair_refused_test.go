@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
@@ -151,12 +152,18 @@ func TestRepairWithExpiredCertificates(t *testing.T) {
 	})
 }
 
+// unconfigureMembers removes the members from the configuration, and returns its file.
+func (s *site) unconfigureMembers() string {
+	file := filepath.Join(s.dir, "requorum.yaml")
+	write(s.t, file, regexp.MustCompile(`(?m)^    members:\n(      - .*\n)+`).ReplaceAll(read(s.t, file), nil))
+	return file
+}
+
 // A person has written the configuration for backups alone, and the quorum is lost.
 func TestRepairWithoutMembers(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{cluster: "    # stays"})
-	file := filepath.Join(s.dir, "requorum.yaml")
-	write(t, file, regexp.MustCompile(`(?m)^    members:\n(      - .*\n)+`).ReplaceAll(read(t, file), nil))
+	file := s.unconfigureMembers()
 	s.put(1, 3)
 	s.backup()
 	for _, m := range s.Members { // init cannot see a stopped etcd without a unit
@@ -174,4 +181,30 @@ func TestRepairWithoutMembers(t *testing.T) {
 	s.WaitHealthy(t)
 	s.replace("dial_timeout: 2s", "dial_timeout: 30s")
 	s.run("restore", "dcs", "--plan", "--replace-healthy", "dcs").Exits(t, command.ExitOK)
+}
+
+// The members have never had a quorum, so their data names no client URL.
+func TestInitBeforeTheFirstQuorum(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	file := s.unconfigureMembers()
+	for _, m := range s.Members {
+		m.Kill(t)
+		m.Wipe(t)
+	}
+	for _, m := range s.Members {
+		m.Start(t)
+		until(t, "the database lists the members", func() bool {
+			listed, err := dbfile.ReadMembers(filepath.Join(m.DataDir, "member/snap/db"))
+			return err == nil && len(listed) == len(s.Members)
+		})
+		m.Pause(t)
+	}
+	s.expectSilence()
+	s.run("init", "dcs").Exits(t, command.ExitOK, "Next: requorum repair dcs")
+	for _, m := range s.Members {
+		if text := string(read(t, file)); !strings.Contains(text, "client_url: "+m.ClientURL) {
+			t.Errorf("the configuration lacks the client URL of %s:\n%s", m.Name, text)
+		}
+	}
 }

@@ -78,8 +78,8 @@ func (c *Cluster) complete() bool {
 	if c.distribution != nil {
 		return false
 	}
-	return c.reached.StatefulSet != nil ||
-		c.unusable == nil && !slices.ContainsFunc(c.members, func(m foundMember) bool { return !m.complete() })
+	isPartial := func(m foundMember) bool { return !m.complete() || len(m.ClientURLs) == 0 }
+	return c.reached.StatefulSet != nil || c.unusable == nil && !slices.ContainsFunc(c.members, isPartial)
 }
 
 // checkMembers makes the members a comment if the configuration would be rejected with them, so that backups work.
@@ -272,6 +272,9 @@ func (c *Cluster) inspectOthers(ctx context.Context, cfg *config.Config, o Optio
 		o.Announce(others)
 	}
 	err := c.logInOnOthers(ctx, cfg, o)
+	if c.isDead {
+		c.addUnpublishedURLs()
+	}
 	if o.AssumesLayout {
 		c.assumeLayout()
 	}

@@ -29,8 +29,8 @@ import (
 type Search struct {
 	DataDir  string // of the member on this machine; "" if its service names it
 	Snapshot string // a file of etcdctl, or ""
-	// AssumesLayout gives the members whose hosts cannot be inspected the paths and the service of the one here. A
-	// restore compares them with each host that it reaches.
+	// AssumesLayout gives the members whose hosts cannot be inspected the paths and the service of the one here, and
+	// its client port if the data names none. A restore compares them with each host that it reaches.
 	AssumesLayout bool
 	// InOutage means that the data names the members also if endpoints are given, or if the TLS handshake fails.
 	InOutage  bool
@@ -258,6 +258,16 @@ func hasClientCertificate(f config.Flags) bool {
 	return err == nil && slices.Contains(pair.Leaf.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
 }
 
+// addUnpublishedURLs gives members without a client URL those of their settings. Only a quorum writes client URLs to
+// the data, so they are missing after a first start or a restore by hand that has reached none.
+func (c *Cluster) addUnpublishedURLs() {
+	for i, m := range c.members {
+		if len(m.ClientURLs) == 0 && m.complete() {
+			c.members[i].ClientURLs = clientURLs(local.Server{Flags: m.flags})
+		}
+	}
+}
+
 // assumeLayout applies [Search.AssumesLayout]. Commands are not copied, because they name one member.
 func (c *Cluster) assumeLayout() {
 	i := slices.IndexFunc(c.members, func(m foundMember) bool { return m.complete() && m.service.Start == "" })
@@ -269,6 +279,9 @@ func (c *Cluster) assumeLayout() {
 		if m.flags == nil && m.host != "" {
 			c.members[i].flags = &restore.Flags{DataDir: model.flags.DataDir, WALDir: model.flags.WALDir}
 			c.members[i].service = model.service
+			if len(m.ClientURLs) == 0 {
+				c.members[i].ClientURLs = m.atPeerHost(first(model.ClientURLs))
+			}
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/restore"
@@ -117,6 +118,27 @@ func TestRaftLogNamesMembers(t *testing.T) {
 		got := c.members[0]
 		if got.Name != m.Name || first(got.PeerURLs) != m.PeerURL || first(got.ClientURLs) != m.ClientURL {
 			t.Errorf("%s: the member is %+v", version, got)
+		}
+	}
+}
+
+// The data of a cluster that never had a quorum lacks the client URLs.
+func TestUnpublishedClientURLs(t *testing.T) {
+	member := func(host string, published ...string) foundMember {
+		return foundMember{host: "ssh://" + host,
+			Member: cluster.Member{PeerURLs: []string{"https://" + host + ":2380"}, ClientURLs: published}}
+	}
+	c := Cluster{members: []foundMember{member("seen"), member("unseen"), member("published", "http://other:1")}}
+	c.members[0].runBy(local.Server{Service: restore.Service{Systemd: "etcd"},
+		Flags: &restore.Flags{DataDir: "/data", AdvertiseClient: []string{"https://advertised:4001"}}})
+	if (&Cluster{members: c.members[:1]}).complete() {
+		t.Error("a member without a client URL counts as complete")
+	}
+	c.addUnpublishedURLs()
+	c.assumeLayout()
+	for i, want := range []string{"https://advertised:4001", "https://unseen:4001", "http://other:1"} {
+		if got := first(c.members[i].ClientURLs); got != want {
+			t.Errorf("%s has the client URL %q, want %q", c.members[i].host, got, want)
 		}
 	}
 }

@@ -51,12 +51,20 @@ func (c *Cluster) findReachable(ctx context.Context, client *cluster.Client, id 
 // otherURLs returns where else than at its first client URL a member may answer, the best URL first. An endpoint comes
 // last, because it can be a load balancer, or work only on this machine.
 func (m foundMember) otherURLs(endpoints []string) (urls []string) {
-	client, clientErr := url.Parse(first(m.ClientURLs))
+	if len(m.ClientURLs) == 0 {
+		return nil
+	}
+	urls = slices.Concat(m.ClientURLs[1:], m.atPeerHost(m.ClientURLs[0]), endpoints)
+	return slices.DeleteFunc(urls, func(u string) bool { return u == m.ClientURLs[0] })
+}
+
+// atPeerHost returns a client URL with the host of the member's peer URL, or nothing if one of them is no URL.
+func (m foundMember) atPeerHost(clientURL string) []string {
+	client, clientErr := url.Parse(clientURL)
 	peer, peerErr := url.Parse(first(m.PeerURLs))
-	if len(m.ClientURLs) == 0 || clientErr != nil || peerErr != nil {
+	if clientURL == "" || clientErr != nil || peerErr != nil {
 		return nil
 	}
 	client.Host = net.JoinHostPort(peer.Hostname(), client.Port())
-	urls = slices.Concat(m.ClientURLs[1:], []string{client.String()}, endpoints)
-	return slices.DeleteFunc(urls, func(u string) bool { return u == m.ClientURLs[0] })
+	return []string{client.String()}
 }
