@@ -250,7 +250,9 @@ func TestReplacementKeepsTheQuorumOfTwoVoters(t *testing.T) {
 	m := s.Members[1]
 	s.run("replace-member", "dcs", m.Name, "--yes", "--replace-healthy", m.Name).
 		Exits(t, command.ExitError, "checks failed; nothing was changed", "would lose its quorum",
-			"configure a third member", "replace-member dcs NAME")
+			"under members in the configuration", "replace-member dcs NAME")
+	s.run("replace-member", "dcs", m.Name, "--yes").Exits(t, command.ExitRefused, "resolve this error")
+	s.run("check", "dcs").Exits(t, checkWarning, "only if it has left for good", "config update dcs")
 	m.WaitHealthy(t)
 
 	s.run("replace-member", "dcs", s.Members[2].Name, "--yes").Exits(t, command.ExitOK)

@@ -120,7 +120,7 @@ func (pl *planner) checkReplacement(plan *Plan, o *observation, members []cluste
 	case isVoter && len(rep.Serving) < lineage.Majority(len(rep.Voters)+1):
 		remedy := "bring one back first"
 		if len(rep.Serving) == len(rep.Voters) {
-			remedy = "configure a third member, and add it first: " + pl.replaceCommand("NAME")
+			remedy = "write a third one under members in the configuration, and add it first: " + pl.replaceCommand("NAME")
 		}
 		add(CheckFailed, "quorum", "the cluster would lose its quorum when %s stops, with %d of %d voting members left: %s",
 			target.Name, len(rep.Serving), len(rep.Voters)+1, remedy)

@@ -101,7 +101,7 @@ func (g Glance) compareMembers(ctx context.Context, name string) []Finding {
 	choices := []advice.Choice{advice.Run("config update", name)}
 	switch repair := advice.Run("repair", name); {
 	case unconfigured == 0:
-		choices = append(choices, repair.OnlyIf("it is to be a member again"))
+		choices = []advice.Choice{choices[0].OnlyIf("it has left for good"), repair.OnlyIf("it is to be a member again")}
 	case unconfigured < len(differences):
 		choices = []advice.Choice{choices[0].OnlyIf("the cluster has the right members"),
 			repair.OnlyIf("the configuration has the right members")}

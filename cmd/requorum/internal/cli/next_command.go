@@ -68,7 +68,7 @@ func (a *App) choicesAfter(err error) []advice.Choice {
 }
 
 // RepairCause is the condition for repeating a command that has failed.
-const RepairCause = "repair what has failed"
+const RepairCause = "resolve this error"
 
 // choicesByKind returns the choices for an error of a package that knows no commands.
 func choicesByKind(err error) []advice.Choice {
