@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -31,6 +32,7 @@ type Command struct {
 
 	cmd     *exec.Cmd
 	started time.Time
+	awaited atomic.Bool   // the test has got the result
 	ended   chan struct{} // closed when the program has ended; the fields below are valid then
 	took    time.Duration
 	err     error // error of Wait, except for an exit code
@@ -64,6 +66,9 @@ func Start(t testing.TB, o Options, args ...string) *Command {
 	t.Cleanup(func() {
 		cancel()
 		<-c.ended
+		if t.Failed() && !c.awaited.Load() {
+			t.Logf("the test has not waited for %s\n--- stdout\n%s--- stderr\n%s", c, c.Stdout.String(), c.Stderr.String())
+		}
 	})
 	return c
 }
@@ -87,6 +92,7 @@ func (c *Command) Ended() <-chan struct{} { return c.ended }
 func (c *Command) Wait(t testing.TB) Result {
 	t.Helper()
 	<-c.ended
+	c.awaited.Store(true)
 	code := c.cmd.ProcessState.ExitCode()
 	t.Logf("%5.1f s, exit code %d: %s", c.took.Seconds(), code, c)
 	r := Result{Args: c.Args, Code: code, Stdout: c.Stdout.String(), Stderr: c.Stderr.String()}
