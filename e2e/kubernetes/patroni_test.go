@@ -89,6 +89,13 @@ func (d *database) failOver(t *testing.T) {
 	d.rows += 100
 }
 
+// checkpoint leaves the primary no commit to replay. Chance decides whether Patroni demotes it with a checkpoint.
+// Without one it looks like a replica in its next pod, and the restore rightly asks for --accept-unverified.
+func (d *database) checkpoint(t *testing.T) {
+	t.Helper()
+	d.sh(t, sql(d.primary, "checkpoint"))
+}
+
 func (d *database) editAccess(t *testing.T, script string) {
 	t.Helper()
 	d.sh(t, "sed -i '"+script+"' /var/pg/"+d.primary+"/data/pg_hba.conf; "+sql(d.primary, "select pg_reload_conf()"))
@@ -123,6 +130,7 @@ func TestPatroni(t *testing.T) {
 				d.awaitReplica(t)
 			}
 			if d.failOver(t); round == 1 {
+				d.checkpoint(t)
 				d.kubectl(t, "delete", "pod", d.replica)
 			}
 		}

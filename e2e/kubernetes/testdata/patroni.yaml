@@ -36,7 +36,11 @@ spec:
                   bin_dir: /usr/lib/postgresql/15/bin
                   pgpass: /var/pg/$(NAME).pgpass
                   basebackup: {checkpoint: fast}
-                  parameters: {unix_socket_directories: /var/pg/$(NAME), fsync: "off", shared_buffers: 16MB}
+                  parameters:
+                    unix_socket_directories: /var/pg/$(NAME)
+                    fsync: "off"
+                    shared_buffers: 16MB
+                    autovacuum: "off" # only the test commits
                   authentication: {superuser: {username: postgres}, replication: {username: replicator}}
           volumeMounts:
             - {name: usr, mountPath: /usr}
