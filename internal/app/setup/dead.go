@@ -30,7 +30,7 @@ type Search struct {
 	DataDir  string // of the member on this machine; "" if its service names it
 	Snapshot string // a file of etcdctl, or ""
 	// AssumesLayout gives the members whose hosts cannot be inspected the paths and the service of the one here, and
-	// its client port if the data names none. A restore compares them with each host that it reaches.
+	// its client port if the data names none. A restore compares paths and service with each host that it reaches.
 	AssumesLayout bool
 	// InOutage means that the data names the members also if endpoints are given, or if the TLS handshake fails.
 	InOutage  bool
