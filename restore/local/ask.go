@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
@@ -38,17 +39,9 @@ func (p *memberDirs) askQuorum(ctx context.Context, use placeUse) *restore.HostA
 	if len(urls) == 0 {
 		urls = localURLs([]string{p.member.ClientURL})
 	}
-	var last *restore.HostAnswer
-	for _, u := range urls {
-		for _, config := range clientConfigs(u, user, flags.KeyPairs) {
-			last = askEtcd(ctx, u, config)
-			if last.Quorum != restore.QuorumUnknown {
-				return last
-			}
-			if last.Electing { // nothing answers there yet, whatever is presented
-				break
-			}
-		}
+	last := askAtEach(ctx, urls, user, flags.KeyPairs)
+	if last != nil && last.Quorum != restore.QuorumUnknown {
+		return last
 	}
 	if last != nil && last.Electing && p.answersPeers(ctx, flags) {
 		// etcd serves peers as soon as it has read its data, and clients only once it has found a quorum.
@@ -65,6 +58,38 @@ func (p *memberDirs) askQuorum(ctx context.Context, use placeUse) *restore.HostA
 		return &restore.HostAnswer{Quorum: restore.QuorumUnknown, Detail: "the address that it listens on is unknown"}
 	}
 	return last
+}
+
+// askAtEach asks at all URLs of one etcd together, so that a silent etcd is waited for once. It returns the answer
+// of the first URL that is conclusive, or else that of the last, or nil without URLs.
+func askAtEach(ctx context.Context, urls []string, user account, pairs []restore.KeyPair) *restore.HostAnswer {
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	answers := make([]chan *restore.HostAnswer, len(urls))
+	for i, u := range urls {
+		answers[i] = make(chan *restore.HostAnswer, 1)
+		configs := clientConfigs(u, user, pairs)
+		asking.Go(func() { answers[i] <- askAt(ctx, u, configs) })
+	}
+	var last *restore.HostAnswer
+	for _, answer := range answers {
+		if last = <-answer; last.Quorum != restore.QuorumUnknown {
+			break
+		}
+	}
+	return last
+}
+
+// askAt asks in each way until one is conclusive, or until it finds that nothing answers there yet.
+func askAt(ctx context.Context, u string, configs []*tls.Config) (answer *restore.HostAnswer) {
+	for _, config := range configs {
+		if answer = askEtcd(ctx, u, config); answer.Quorum != restore.QuorumUnknown || answer.Electing {
+			break
+		}
+	}
+	return answer
 }
 
 // findListeners is [isolatedService.listeners] for every kind of service. Unknown settings are empty.

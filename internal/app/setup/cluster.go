@@ -252,7 +252,9 @@ func connect(ctx context.Context, f config.Flags, here machine, containers []str
 			only.Members = here.asMembers(containers)
 		}
 		found = &Cluster{reached: way}
-		if err = found.ask(ctx, cfg, here.servers, o); err == nil {
+		err = found.ask(ctx, cfg, here.servers, o)
+		// A silent server has not looked at the certificate, so another one cannot help.
+		if err == nil || len(way.Endpoints) == 1 && errors.Is(err, cluster.ErrSilent) {
 			break
 		}
 	}
