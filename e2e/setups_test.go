@@ -222,6 +222,17 @@ $init 2>&1 | grep "one uses paths that a reboot.*: .*/run/link, $PWD/run/log$"
 grep "data_dir: $PWD/real$" requorum.yaml`).Exits(t, command.ExitOK)
 }
 
+// A backup into the mount point of a missing disk succeeds, with a warning.
+func TestStoreOnMissingDisk(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `mount -t tmpfs none /etc; echo "/dev/sdb $PWD/b ext4 nofail 0 2" >/etc/fstab
+mkdir b disk; mount --bind disk b; up one 2379; $init
+requorum backup 2>said; if grep "not mounted" said; then false; fi
+umount b; warning="/b is in /etc/fstab, but is not mounted"
+requorum backup 2>said; tr -s '\n ' ' ' <said | grep "$warning"
+requorum config check 2>&1 | tr -s '\n ' ' ' | grep "$warning"`).Exits(t, command.ExitOK, "under stores.main.file")
+}
+
 // The etcd of a container has the same path for its data dir. It is neither stopped nor waited for. The store is in
 // memory, which init warns of.
 func TestContainerWithTheSamePath(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/mounts"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -247,12 +248,12 @@ func (p *memberDirs) inspectPlaces(s *restore.State) (problems []restore.Problem
 	if s.KeptOnFullest = p.keptOn(beside, s.Kept); s.WALFree > 0 && s.WALFree < s.FreeBytes {
 		s.KeptOnFullest = p.keptOn(filepath.Dir(p.wal), s.Kept)
 	}
-	if mount, err := isMountPoint(p.wal); err == nil && mount {
+	if mount, err := mounts.IsPoint(p.wal); err == nil && mount {
 		add("wal dir", "%s is a mount point, so it cannot be exchanged, and etcd could not make it "+
 			"either: use a directory inside it", p.wal)
 	}
 	for _, dir := range []string{filepath.Join(p.data, "member"), filepath.Join(p.data, "member", "snap")} {
-		if mount, err := isMountPoint(dir); err == nil && mount {
+		if mount, err := mounts.IsPoint(dir); err == nil && mount {
 			add("mount", "%s is a mount point, so it cannot be exchanged: mount the disk at %s instead", dir, p.data)
 		}
 	}

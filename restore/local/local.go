@@ -29,6 +29,7 @@ import (
 
 	"github.com/requorum/requorum/internal/hosts/docker"
 	"github.com/requorum/requorum/internal/k8s/files"
+	"github.com/requorum/requorum/internal/sys/mounts"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -84,7 +85,7 @@ func (h *Host) openDirs(m restore.Member, run string) (*memberDirs, error) {
 		p.child = h.child(m)
 		return p, nil
 	}
-	return p, p.refuseUnmounted(expectedMounts("/"))
+	return p, p.refuseUnmounted(mounts.Expected("/"))
 }
 
 // Apply implements [restore.Host].

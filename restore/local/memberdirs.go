@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/hosts/docker"
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/mounts"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -47,7 +48,7 @@ func newMemberDirs(m restore.Member, run string) (*memberDirs, error) {
 	}
 	p.state = p.data + ".requorum"
 	if m.Service.Pod != nil {
-		if whole, _ := isMountPoint(p.data); whole { // nothing else in a pod lasts
+		if whole, _ := mounts.IsPoint(p.data); whole { // nothing else in a pod lasts
 			p.state = filepath.Join(p.data, podState)
 		}
 	}
@@ -86,7 +87,7 @@ func (p *memberDirs) keepsDataDir() (bool, error) {
 	if p.inDocker() {
 		return true, nil
 	}
-	if mount, err := isMountPoint(p.data); mount || err != nil {
+	if mount, err := mounts.IsPoint(p.data); mount || err != nil {
 		return mount, err
 	}
 	others, err := p.otherFiles(p.data)

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/requorum/requorum/internal/sys/mounts"
 )
 
 // A restore beneath a disk that is not mounted would miss its data, and be covered by it at the next boot.
@@ -44,7 +46,7 @@ func TestUnmountedDisk(t *testing.T) {
 		if err := os.WriteFile(file, []byte(c.text+"\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := p.refuseUnmounted(expectedMounts(root)); (err != nil) != c.refused {
+		if err := p.refuseUnmounted(mounts.Expected(root)); (err != nil) != c.refused {
 			t.Errorf("%s: %v", c.text, err)
 		}
 	}
@@ -54,7 +56,8 @@ func TestUnmountedDisk(t *testing.T) {
 func TestBindOfAnotherDirectory(t *testing.T) {
 	p := &memberDirs{data: "/proc/etcd"}
 	for bound, refused := range map[string]bool{"/proc/.": false, t.TempDir(): true} {
-		if err := p.refuseUnmounted([]mount{newMount(bound, "/proc", "ro,bind", "fstab")}); (err != nil) != refused {
+		bind := mounts.Mount{Point: "/proc", Bound: bound}
+		if err := p.refuseUnmounted([]mounts.Mount{bind}); (err != nil) != refused {
 			t.Errorf("%s: %v", bound, err)
 		}
 	}

@@ -1,7 +1,6 @@
 package local
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -79,31 +78,6 @@ func identify(path string) (string, error) {
 		id += fmt.Sprintf("-%d.%09d", st.Btime.Sec, st.Btime.Nsec)
 	}
 	return id, nil
-}
-
-func isMountPoint(path string) (bool, error) {
-	f, err := os.Open("/proc/self/mountinfo")
-	if err != nil {
-		return false, err
-	}
-	defer f.Close()
-	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
-	for s := bufio.NewScanner(f); s.Scan(); {
-		if fields := strings.Fields(s.Text()); len(fields) > 4 && unescape.Replace(fields[4]) == path {
-			return true, nil
-		}
-	}
-	return false, nil
-}
-
-// isVisibleMount reports whether path is a mount point that no later mount covers.
-func isVisibleMount(path string) bool {
-	var st unix.Statx_t
-	if unix.Statx(unix.AT_FDCWD, path, 0, 0, &st) == nil && st.Attributes_mask&unix.STATX_ATTR_MOUNT_ROOT != 0 {
-		return st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
-	}
-	listed, err := isMountPoint(path) // Linux before 5.8 tells no more
-	return listed || err != nil
 }
 
 // processes returns the other processes that use the member's directories: they have a file in these open, wherever the

@@ -45,28 +45,6 @@ func identify(path string) (string, error) {
 	return strconv.FormatUint(uint64(st.Ino), 10), nil
 }
 
-func isMountPoint(path string) (bool, error) {
-	info, err := os.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	parent, err := os.Stat(path + "/..")
-	if err != nil {
-		return false, err
-	}
-	a, ok := info.Sys().(*syscall.Stat_t)
-	b, okb := parent.Sys().(*syscall.Stat_t)
-	return ok && okb && a.Dev != b.Dev, nil
-}
-
-func isVisibleMount(path string) bool {
-	mounted, err := isMountPoint(path)
-	return mounted || err != nil
-}
-
 // processes returns the other processes that use the member's directories: they have a file in these open, wherever the
 // dirs were renamed to, or name the data dir in their command line or environment.
 func (p *memberDirs) processes() ([]restore.Process, error) {

@@ -57,6 +57,9 @@ func (o Options) probeStore(ctx context.Context, cfg *config.Config, st *config.
 		}
 		return []config.Problem{p}
 	}
+	if missing := st.DescribeMissingDisk(); missing != "" {
+		o.Warn("%s", missing)
+	}
 	s, err := st.OpenRetrying(ctx)
 	if err != nil {
 		return problem(err)

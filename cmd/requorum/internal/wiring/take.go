@@ -41,6 +41,11 @@ func (t *Target) Take(ctx context.Context, repo *repository.Repository, f TakeFl
 	if missed := t.DescribeMissedRotation(); missed != "" {
 		t.Log().Warn(missed)
 	}
+	for _, name := range t.Cluster.Stores {
+		if missing := t.Config.Stores[name].DescribeMissingDisk(); missing != "" {
+			t.Log().Warn(missing)
+		}
+	}
 	var client *cluster.Client
 	if f.File == "" || len(t.Cluster.Endpoints) > 0 {
 		var err error

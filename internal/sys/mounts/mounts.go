@@ -1,0 +1,78 @@
+// Package mounts finds out which disks a machine expects, and which are mounted.
+package mounts
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/requorum/requorum/internal/sys/disk"
+)
+
+// A Mount is a place where a machine expects a disk, or another directory.
+type Mount struct {
+	Point   string
+	Bound   string // the other directory, or ""
+	NamedIn string
+}
+
+func newMount(what, where, options, namedIn string) Mount {
+	m := Mount{Point: filepath.Clean(where), NamedIn: namedIn}
+	if slices.ContainsFunc(strings.Split(options, ","), func(o string) bool { return o == "bind" || o == "rbind" }) {
+		m.Bound = filepath.Clean(what)
+	}
+	return m
+}
+
+// Expected returns the mounts in fstab and in the administrator's mount units of the system at root.
+func Expected(root string) (mounts []Mount) {
+	fstab := filepath.Join(root, "etc/fstab")
+	text, _ := disk.ReadFile(fstab) // a machine need not have one
+	for line := range strings.Lines(string(text)) {
+		if f := append(strings.Fields(line), ""); len(f) > 3 && !strings.HasPrefix(f[0], "#") {
+			mounts = append(mounts, newMount(unescape(f[0]), unescape(f[1]), f[3], fstab))
+		}
+	}
+	for _, dir := range []string{"/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/systemd/system"} {
+		units, _ := filepath.Glob(filepath.Join(root, dir, "*.mount"))
+		for _, unit := range units {
+			text, _ := disk.ReadFile(unit)
+			keys := map[string]string{}
+			for line := range strings.Lines(string(text)) {
+				name, value, _ := strings.Cut(line, "=")
+				keys[strings.TrimSpace(name)] = strings.TrimSpace(value)
+			}
+			if keys["What"] != "" { // else it is masked
+				where := unescape(strings.ReplaceAll("/"+strings.TrimSuffix(filepath.Base(unit), ".mount"), "-", "/"))
+				mounts = append(mounts, newMount(keys["What"], where, keys["Options"], unit))
+			}
+		}
+	}
+	return mounts
+}
+
+// unescape replaces the escapes of fstab (\040) and of the names of units (\x2d).
+func unescape(path string) string {
+	plain, _ := strconv.Unquote(`"` + path + `"`)
+	return cmp.Or(plain, path)
+}
+
+// FindMissing returns an expected mount that would contain dir, and is not mounted. It does not follow links in dir,
+// because a look into a mount can hang, as on NFS.
+func FindMissing(expected []Mount, dir string) (Mount, bool) {
+	isMissing := func(point string) bool {
+		listed, err := IsPoint(point)
+		return err == nil && !listed
+	}
+	for _, m := range expected {
+		if m.Point == "/" || !disk.IsInside(dir, m.Point) || !isMissing(m.Point) {
+			continue
+		}
+		if target, err := filepath.EvalSymlinks(m.Point); err != nil || isMissing(target) {
+			return m, true
+		}
+	}
+	return Mount{}, false
+}
