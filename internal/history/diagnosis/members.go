@@ -142,14 +142,14 @@ func (c *cluster) explain(v voter) Cause {
 	case v.Unlisted && v.standing == lost:
 		return Cause{Kind: Removed, What: v.Name + " is not in the cluster, and has no data",
 			Remedy:    new(replace.OnlyIf(v.Name + " is to be a member")),
-			Otherwise: []advice.Choice{c.run("check").After("drop " + v.Name + " from the configuration")}}
+			Otherwise: []advice.Choice{c.run("config update").OnlyIf(v.Name + " has left for good")}}
 	case v.standing == superseded && c.isLeftOut(v.Member):
 		return Cause{Kind: Removed, What: "a restore has left " + v.Name + " out, and its old cluster may have served since",
 			Remedy: new(replace.OnlyIf("no one needs what only " + v.Name + " has").Losing(writesOfOldCluster))}
 	case v.Unlisted:
 		return Cause{Kind: Removed, What: v.Name + " was removed from the cluster, so its etcd cannot start",
 			Remedy:    new(replace.OnlyIf(v.Name + " is to be a member again")),
-			Otherwise: []advice.Choice{c.run("check").After("drop " + v.Name + " from the configuration")}}
+			Otherwise: []advice.Choice{c.run("config update").OnlyIf(v.Name + " has left for good")}}
 	case kind != "":
 		return Cause{Kind: kind, What: what, Remedy: &replace}
 	case c.deathOf(v.Member) != nil:
