@@ -17,12 +17,12 @@ type recorder struct{ *execution }
 
 func (x *execution) recorder() recorder { return recorder{x} }
 
-// firstBackup opens the new line and takes its first backup. Before that, it reports that the cluster can be used.
+// firstBackup opens the new line and takes its first backup. Meanwhile, it reports that the cluster can be used.
 func (x recorder) firstBackup(ctx context.Context) (string, error) {
 	switch {
 	case !x.areAgentsBack():
 	case x.narrator() != nil:
-		x.Progress.Say("      the checks have ended; only a new backup follows")
+		defer x.announce("waiting for a new backup; the checks have ended")()
 	case len(x.verdicts) == 0:
 		x.Progress.Say("etcd is back; its first backup follows")
 	default:

@@ -75,7 +75,7 @@ func (b baseline) warnings(answers []answer) (all []string) {
 	last, known := b.primary()
 	if !known && !b.Unused && !b.Complete || b.mayMissSuccessor() ||
 		b.Furthest.Timeline > max(last.Position.Timeline, b.Then.Timeline) {
-		all = append(all, "A node that joined after the backup may be the last primary: start it, or add its URL to `rest`")
+		all = append(all, "A newly added node may be the last primary: start it, or list it in `rest`")
 	}
 	answers, unasked := b.Gone.without(answers, b.Unasked)
 	if b.Overwrites && (len(unasked) > 0 || slices.ContainsFunc(answers, func(w answer) bool { return w.err != nil })) {
@@ -145,13 +145,13 @@ func (r *release) adviseMissing(s *sample, h hold, c choice) string {
 
 // adviseAfterLoss returns what to do about the rows that only one node had.
 func (p *proof) adviseAfterLoss(node string) string {
-	lost := node + " had WAL that the primary lacks, which may contain committed rows. "
 	isGone := func(w answer) bool {
 		return machines(p.done.Gone).nameOf(w) != "" && (w.knownName() == node || w.label() == node)
 	}
 	if slices.ContainsFunc(p.absent, isGone) {
-		return lost + "Its machine is gone, so tell the database's owner"
+		return node + " is gone, so tell the database's owner that rows may be lost"
 	}
+	lost := node + " had WAL that the primary lacks, which may contain committed rows. "
 	return lost + "If that node's disk is lost, only tell the database's owner. If the disk exists, and you have no " +
 		"copy of its data directory, run `patronictl pause`, stop that node and copy it at once: Patroni may have " +
 		"rewound it already. Then start the node, and run `patronictl resume`. Start PostgreSQL on the copy, with " +

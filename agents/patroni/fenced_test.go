@@ -48,7 +48,7 @@ func TestNoAdviceForGoneMachines(t *testing.T) {
 	if !strings.HasPrefix(gone, "gone: db1.") || strings.Contains(silent, "db1") || !strings.Contains(silent, "db2") {
 		t.Errorf("the check is %q", p.absenceCheck().Detail)
 	}
-	for node, want := range map[string]string{"db1": "Its machine is gone", "db2": "copy it at once"} {
+	for node, want := range map[string]string{"db1": "db1 is gone, so tell", "db2": "copy it at once"} {
 		if got := p.adviseAfterLoss(node); !strings.Contains(got, want) {
 			t.Errorf("after a loss on %s, the advice is %q", node, got)
 		}

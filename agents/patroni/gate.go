@@ -411,7 +411,7 @@ func (w answer) nodeState(name string) nodeState {
 
 // describe returns what the agents answered, for a person.
 func (b *baseline) describe(answers []answer) string {
-	said := []string{"the last primary is not known yet, so no node is promoted before the answers show it"}
+	said := []string{"the last primary is not known yet, and no node is promoted until it is"}
 	if last, ok := b.primary(); ok {
 		said[0] = last.label() + " was the primary, and will be again"
 		if slices.ContainsFunc(answers, func(w answer) bool { return w.err != nil && !b.excludes(w.base) }) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -169,15 +170,15 @@ func (b baseline) findNameless(history []change, last int64, answers []answer) i
 // String names the node, the size and the time of the loss.
 func (g gap) String() string {
 	m := g.Mark
-	reported := "it had reported " + m.Position.String()
+	reported := advice.InDetail + "it had reported " + m.Position.String()
 	if !m.Time.IsZero() {
 		reported += " by " + formatTime(m.Time)
 	}
 	if g.From == 0 || g.From >= m.Position.LSN {
-		return fmt.Sprintf("%s had WAL that the primary lacks: %s, and the primary has another history", m.Node,
+		return fmt.Sprintf("%s had WAL that the primary lacks%s, and the primary has another history", m.Node,
 			reported)
 	}
-	return fmt.Sprintf("%s had at least %s of WAL that the primary lacks: %s, and the primary has that history only "+
+	return fmt.Sprintf("%s had at least %s of WAL that the primary lacks%s, and the primary has that history only "+
 		"up to %s", m.Node, catalog.Size(int64(min(m.Position.LSN-g.From, unreachable))), reported, formatLSN(g.From))
 }
 

@@ -36,7 +36,7 @@ func TestStoredPositionIsEvidence(t *testing.T) {
 		loss   string
 	}{
 		"a lagging replica was promoted": {ledByDB2(fork + 4112), "db2 had at least 4.1 kB of WAL that the primary " +
-			"lacks: it had reported timeline 2, LSN 0/20010B0 by 2026-11-22 12:28:05 UTC"},
+			"lacks. In detail: it had reported timeline 2, LSN 0/20010B0 by 2026-11-22 12:28:05 UTC"},
 		"a clean switchover":     {stored: ledByDB2(fork - 120)},
 		"an idle primary":        {stored: ledByDB2(fork)},
 		"before a major upgrade": {stored: ledByDB2(fork+4112).Put(dir+"initialize", "7000000000000000001", 0)},

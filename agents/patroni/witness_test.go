@@ -45,7 +45,7 @@ func TestPrimaryWithoutAWitness(t *testing.T) {
 	t.Run("the plan and the verdict allow for an unknown successor", func(t *testing.T) {
 		for want, w := range map[bool]*world{true: plan(t), false: plan(t, witnessAt(3, 0x3000))} {
 			warns := slices.ContainsFunc(w.base.warnings(w.answers()), func(text string) bool {
-				return strings.Contains(text, "joined after the backup")
+				return strings.Contains(text, "newly added node")
 			})
 			w.nodes["db2"] = replicaAt(3, 0x3000)
 			w.expect(10, "db1")
@@ -93,7 +93,7 @@ func TestUnknownPrimaryIsNamedFirst(t *testing.T) {
 // The same, and the replaced primary has not told the plan its timeline.
 func TestUnknownPrimaryIsNamedInPlanAndReport(t *testing.T) {
 	w := newWorld(t, agents.Options{}, downAs("primary", "stopped"), witnessAt(4, 0x5000))
-	if all := w.base.warnings(w.answers()); !strings.Contains(strings.Join(all, ""), "joined after the backup") {
+	if all := w.base.warnings(w.answers()); !strings.Contains(strings.Join(all, ""), "newly added node") {
 		t.Errorf("the warnings are %q", all)
 	}
 	w.nodes["db1"], w.nodes["db2"] = demotedAt(3, 0x4000), nil

@@ -18,7 +18,7 @@ var patroniIncidents = []incident{
 	{row: 9, name: "two replicas gone with Patroni", primary: "h1", happen: (*scene).destroyReplicas, flags: twoGone,
 		cause: "the quorum is lost", code: command.ExitPartly, alert: goneAlert},
 	{row: 9, name: "primary gone with Patroni", primary: "h2", happen: (*scene).destroyPrimary, flags: twoGone,
-		cause: "the quorum is lost", code: command.ExitPartly, alert: goneAlert, lines: 36},
+		cause: "the quorum is lost", code: command.ExitPartly, alert: goneAlert},
 	{row: 10, name: "no space with Patroni", primary: "h2", prepare: (*scene).lowerQuota, happen: (*scene).reachQuota,
 		cause: "NOSPACE", check: "NOSPACE", alert: spaceAlert},
 }

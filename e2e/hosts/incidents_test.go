@@ -179,12 +179,7 @@ var (
 // checkWords checks that the output of repair is short and plain, as it appears on a terminal.
 func (i incident) checkWords(t *testing.T, r command.Result) {
 	text := waits.ReplaceAllString(r.Stdout+question.ReplaceAllString(r.Stderr, "$0\n"), "")
-	usual := 25
-	// Without etcd, Patroni does not always list its members. Then repair must warn, and says when etcd was lost.
-	if strings.Contains(text, "A node that joined after the backup") && slices.Contains(i.flags, "--gone") {
-		usual += 3
-	}
-	if lines, most := strings.Count(text, "\n"), cmp.Or(i.lines, usual); lines > most {
+	if lines, most := strings.Count(text, "\n"), cmp.Or(i.lines, 25); lines > most {
 		t.Errorf("repair prints %d lines, more than %d", lines, most)
 	}
 	if words := jargon.FindAllString(text, -1); words != nil {

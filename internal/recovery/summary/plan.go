@@ -47,8 +47,7 @@ func (w *Writer) Plan(p restore.Plan) {
 		w.describeLoss(p)
 		w.describeAgents(p)
 	}
-	isUnsaid := func(name string) bool { return !slices.Contains(w.Gone, name) }
-	if slices.ContainsFunc(p.Without, isUnsaid) && p.Replace == nil {
+	if !w.areGone(p.Without) && p.Replace == nil {
 		w.line("  Left out: %s.", join(p.Without))
 	}
 	w.checks(p.Checks)

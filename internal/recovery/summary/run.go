@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
@@ -80,20 +81,24 @@ func (w *Writer) Findings(r restore.Report) {
 	w.checks(r.Proof)
 	w.verdicts(r.Agents)
 	w.effect(r.Effect)
-	isInError := func(note string) bool { return r.OK && slices.Contains(r.Partly, note) }
-	w.Note(slices.DeleteFunc(slices.Clone(r.Notes), isInError)...)
+	// The error of a run that is OK says what is only partly done. The caller has named the members that are gone.
+	isSaid := r.OK || slices.Equal(r.PartlyKinds, []string{"left_out"}) && w.areGone(r.Without)
+	isRepeated := func(note string) bool { return isSaid && slices.Contains(r.Partly, note) }
+	w.Note(slices.DeleteFunc(slices.Clone(r.Notes), isRepeated)...)
 }
 
 // Report writes the findings and the result. The caller adds the error of a failed run.
 func (w *Writer) Report(r restore.Report, cluster string) {
 	w.Findings(r)
+	if !r.OK {
+		return
+	}
 	w.line("")
 	took := fmt.Sprintf("in %.0f s", max(1, r.RTOSeconds))
 	if slices.ContainsFunc(r.Agents, func(v agents.Verdict) bool { return len(failedChecks(v)) > 0 }) {
 		took += ", but see the remarks above"
 	}
 	switch {
-	case !r.OK:
 	case w.plan.Replace != nil && w.plan.Abandoned:
 		w.line("The replacement of %s is abandoned.", w.plan.Replace.Member)
 	case w.plan.Replace != nil:
@@ -129,7 +134,8 @@ func (w *Writer) verdicts(all []agents.Verdict) {
 			w.line("  ok  %s: %s", title(v.Name), describeVerdict(v))
 		}
 		for _, c := range failed {
-			w.line("      %s: %s", title(v.Name), cmp.Or(c.Detail, safetext.Unproven(c.Name, "")))
+			detail, _, _ := strings.Cut(c.Detail, advice.InDetail)
+			w.line("      %s: %s", title(v.Name), cmp.Or(detail, safetext.Unproven(c.Name, "")))
 		}
 		if v.Next != "" {
 			w.line("      next for %s: %s", title(v.Name), v.Next)

@@ -62,6 +62,11 @@ func (w *Writer) isNew(text string) bool {
 	return !seen
 }
 
+// areGone reports whether the caller has said of all these members that they are given up.
+func (w *Writer) areGone(members []string) bool {
+	return !slices.ContainsFunc(members, func(name string) bool { return !slices.Contains(w.Gone, name) })
+}
+
 func (w *Writer) effect(e *effect.Finding) {
 	switch {
 	case e == nil, e.Summary == w.quietEffect:

@@ -150,9 +150,14 @@ func (r *repairRun) showLeft(report repaired) {
 		if c.Kind == diagnosis.Gone && len(gone) > 1 {
 			c.What = "the machines of " + strings.Join(gone, " and ") + " are gone"
 		}
-		r.showCause(c)
+		label := "  try"
+		if c.Kind == diagnosis.Gone && len(r.steps) > 0 { // the repair has gone on without them
+			label = "For " + strings.Join(gone, " and ") + ", try"
+		} else {
+			r.showCause(c)
+		}
 		if isShared := i+1 < len(report.Causes) && reflect.DeepEqual(c.Choices(), report.Causes[i+1].Choices()); !isShared {
-			fmt.Fprint(r.text(), advice.Of(c.Choices()...).List("  try"))
+			fmt.Fprint(r.text(), advice.Of(c.Choices()...).List(label))
 		}
 	}
 	isUnknown := func(c diagnosis.Cause) bool { return c.Kind == diagnosis.Unknown }
