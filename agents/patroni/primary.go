@@ -186,14 +186,21 @@ func (p promotion) isUnaccounted(top position, nodes []contender) bool {
 }
 
 // risk returns why the best node may lack rows, or "".
-func (c choice) risk() string {
+func (c choice) risk() string { return c.describeRisk(contender.String) }
+
+// riskOfGone is like risk for nodes that are known to be gone, so it does not say how each fails to answer.
+func (c choice) riskOfGone() string {
+	return c.describeRisk(func(n contender) string { return n.label })
+}
+
+func (c choice) describeRisk(describe func(contender) string) string {
 	missing := c.missing
 	if i := slices.IndexFunc(missing, func(n contender) bool { return n.evidence == proven }); i >= 0 {
 		missing = missing[i : i+1] // with it, the others do not matter
 	}
 	var parts []string
 	for _, n := range missing {
-		parts = append(parts, n.String())
+		parts = append(parts, describe(n))
 	}
 	if len(parts) == 0 {
 		return c.doubt

@@ -259,7 +259,10 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 		c.missing = slices.DeleteFunc(c.missing, func(n contender) bool { return n.isDown() && !n.isGone() })
 	}
 	h.GivenUp = c.risk()
-	givesUp := r.givesUp || r.areGivenUp(nodes, c.missing...)
+	givesUp := r.givesUp
+	if r.areGivenUp(nodes, c.missing...) {
+		givesUp, h.GivenUp = true, c.riskOfGone()
+	}
 	switch {
 	case h.GivenUp == "" && c.proven,
 		c.best != nil && waited >= r.wait &&
