@@ -36,7 +36,10 @@ const (
 	// startTimeout is how long a start waits until etcd reports that it is ready. Without a quorum it never does; the
 	// proof judges that.
 	startTimeout = 20 * time.Second
-	startPoll    = 100 * time.Millisecond
+	// learnerTimeout is startTimeout for a new member. It can lose the request that publishes it. If it has then got
+	// nothing but a snapshot, it rejects its own retries in a tight loop until the next entry, such as its promotion.
+	learnerTimeout = 3 * time.Second
+	startPoll      = 100 * time.Millisecond
 	// cancelTimeout is how long a failed stop is retried.
 	cancelTimeout = 5 * time.Second
 )
@@ -289,7 +292,7 @@ func (s systemd) start(ctx context.Context) error {
 	if _, err := s.systemctl(ctx, s.timeout(), "start", "--no-block", "--", s.unit); err != nil {
 		return err
 	}
-	begun := time.Now()
+	begun, patience := time.Now(), s.readyTimeout()
 	for {
 		p, err := s.show(ctx, "ActiveState", "SubState", "Result", "Job", "MainPID", "NRestarts", "ConditionResult",
 			"AssertResult", "ExecMainStatus")
@@ -303,7 +306,7 @@ func (s systemd) start(ctx context.Context) error {
 			return nil
 		case state == "activating" && s.run == "" && (p.get("MainPID") != "0" || isRestarting(p)):
 			return nil
-		case state == "activating" && p.get("MainPID") != "0" && !isRestarting(p) && took > startTimeout:
+		case state == "activating" && p.get("MainPID") != "0" && !isRestarting(p) && took > patience:
 			return nil
 		case isRestarting(p) && countExits(p) >= restore.EndsAgain:
 			return s.startError(ctx, fmt.Sprintf("it has ended %d times (%s), exit code %s", countExits(p),
@@ -322,6 +325,14 @@ func (s systemd) start(ctx context.Context) error {
 			return fmt.Errorf("%s: start: %w", s.member.Name, err)
 		}
 	}
+}
+
+// readyTimeout returns how long a start waits for a running etcd to be ready.
+func (s systemd) readyTimeout() time.Duration {
+	if j, err := s.ownJournal(); err == nil && j.Plan.Replace != nil && !j.Plan.Abandoned {
+		return learnerTimeout
+	}
+	return startTimeout
 }
 
 // startError returns why the unit did not start, with etcd's last words.

@@ -244,6 +244,21 @@ func eventually(f func() error) (err error) {
 	}
 }
 
+// A new member may be ready only after its promotion, so its start must not wait for that.
+func TestLearnerNeedNotBeReady(t *testing.T) {
+	show(t, "ActiveState=activating\nSubState=start\nMainPID=17\n")
+	fakeJournal(t, "")
+	p := &memberDirs{run: "r1", state: t.TempDir(),
+		member: restore.Member{Name: "etcd1", Service: restore.Service{Systemd: "etcd", Timeout: startTimeout / 2}}}
+	plan := restore.Plan{Replace: &restore.Replace{Member: "etcd1"}}
+	if err := p.writeJournal(&restore.Journal{Run: p.run, Plan: plan}); err != nil {
+		t.Fatal(err)
+	}
+	if err := p.at("etcd").apply(t.Context(), restore.ActStart); err != nil {
+		t.Error(err)
+	}
+}
+
 // A start ends as soon as it is known how: ready, or failed with etcd's last words.
 func TestUnitStarts(t *testing.T) {
 	for _, c := range []struct{ text, says string }{
