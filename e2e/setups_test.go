@@ -230,7 +230,8 @@ mkdir b disk; mount --bind disk b; up one 2379; $init
 requorum backup 2>said; if grep "not mounted" said; then false; fi
 umount b; warning="/b is in /etc/fstab, but is not mounted"
 requorum backup 2>said; tr -s '\n ' ' ' <said | grep "$warning"
-requorum config check 2>&1 | tr -s '\n ' ' ' | grep "$warning"`).Exits(t, command.ExitOK, "under stores.main.file")
+requorum check | tr -s '\n ' ' ' | grep "WARNING.*$warning"
+requorum config check 2>&1 | tr -s '\n ' ' ' | grep "$warning"`).Exits(t, command.ExitOK, "under stores.main.file ")
 }
 
 // The etcd of a container has the same path for its data dir. It is neither stopped nor waited for. The store is in

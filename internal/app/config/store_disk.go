@@ -17,6 +17,6 @@ func (s *Store) DescribeMissingDisk() string {
 		return ""
 	}
 	return fmt.Sprintf("%s is in %s, but is not mounted: store %s writes to the disk beneath it, and the mount will "+
-		"hide these backups. Mount it, and take a backup. To refuse such writes, set `mounted: true` under %s.file",
-		m.Point, m.NamedIn, s.Name, s.Key())
+		"hide these backups. Mount it, and take a backup. To refuse such writes, set "+
+		"`mounted: true` under stores.%[3]s.file", m.Point, m.NamedIn, s.Name)
 }

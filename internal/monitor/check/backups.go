@@ -23,6 +23,9 @@ import (
 
 // checkBackups judges what the stores contain, and whether it belongs to the cluster that answers.
 func (t Target) checkBackups(ctx context.Context, c *Result) {
+	for _, missing := range t.MissingDisks {
+		c.add(health.NewFinding(problem.Warning, health.Stores, missing, ""))
+	}
 	repo, err := t.Repository(ctx)
 	if err != nil {
 		c.Unread, c.Facts.Stores.Unseen = true, []string{"the stores cannot be opened"}

@@ -30,6 +30,8 @@ type Target struct {
 
 	MembersDigest string // changes with the configured members; empty without them
 
+	MissingDisks []string // a warning for each store whose disk is not mounted
+
 	// Configuration has the configured members, and connects to endpoints.
 	identity.Configuration
 
