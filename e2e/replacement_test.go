@@ -251,7 +251,7 @@ func TestReplacementKeepsTheQuorumOfTwoVoters(t *testing.T) {
 	s.run("replace-member", "dcs", m.Name, "--yes", "--replace-healthy", m.Name).
 		Exits(t, command.ExitError, "checks failed; nothing was changed", "would lose its quorum",
 			"under members in the configuration", "replace-member dcs NAME")
-	s.run("replace-member", "dcs", m.Name, "--yes").Exits(t, command.ExitRefused, "resolve this error")
+	s.run("replace-member", "dcs", m.Name, "--yes").Exits(t, command.ExitRefused, "resolve the other error above")
 	s.run("check", "dcs").Exits(t, checkWarning, "only if it has left for good", "config update dcs")
 	m.WaitHealthy(t)
 

@@ -125,7 +125,7 @@ func (pl *planner) checkReplacement(plan *Plan, o *observation, members []cluste
 		add(CheckFailed, "quorum", "the cluster would lose its quorum when %s stops, with %d of %d voting members left: %s",
 			target.Name, len(rep.Serving), len(rep.Voters)+1, remedy)
 	default:
-		add(CheckOK, "quorum", "without %s, %d of %d voting members serve, %d are needed; until the new one "+
+		add(CheckOK, "quorum", "without %s, %d of %d voting members serve, the quorum is %d; until the new one "+
 			"has its vote %d more may be lost",
 			target.Name, len(rep.Serving), len(rep.Voters), quorum, len(rep.Serving)-quorum)
 		checks = append(checks, pl.fleet.checkAdditionRule(target.Member, o, members))

@@ -119,7 +119,7 @@ func (x reporter) offerAdding(names []string) error {
 	for _, name := range slices.Backward(names) {
 		next = &advice.Choice{Command: x.command("replace-member", name), Then: next}
 	}
-	step := "install etcd on new machines, and put them into the configuration"
+	step := "install etcd on new machines, leave it stopped, and list them in members"
 	if slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(x.AgentOptions.Gone, name) }) {
 		step = "bring each machine back, or put a new one into the configuration"
 	}

@@ -125,7 +125,7 @@ func (c *cluster) explain(v voter) Cause {
 			Otherwise: []advice.Choice{c.run("check").After("correct endpoints in the configuration")}}
 	case slices.Contains(c.Gone, v.Name):
 		return Cause{Kind: Gone, What: "the machine of " + v.Name + " is gone",
-			Otherwise: c.byHand("install etcd on new machines, and put them into the configuration")}
+			Otherwise: c.byHand("install etcd on new machines, leave it stopped, and list them in members")}
 	case c.Hosts.Access != HostsAsked:
 		return Cause{Kind: Unknown, What: v.Name + " does not serve, and its disk was not read", Otherwise: c.readDisks()}
 	case v.Unconfigured:

@@ -26,7 +26,11 @@ func (w *Writer) Plan(p restore.Plan) {
 	case p.Replace != nil && len(p.Replace.Serving) == 0:
 		w.line("Replace member %s of %s, while no other member serves", p.Replace.Member, p.Cluster)
 	case p.Replace != nil:
-		w.line("Replace member %s of %s, while %s keep serving", p.Replace.Member, p.Cluster, join(p.Replace.Serving))
+		others := join(p.Replace.Serving) + " keep"
+		if len(p.Replace.Serving) == 1 {
+			others += "s"
+		}
+		w.line("Replace member %s of %s, while %s serving", p.Replace.Member, p.Cluster, others)
 		if old := p.Replace.OldName; old != "" {
 			w.line("  %s takes the place of %s, which is removed from the cluster", p.Replace.Member, old)
 		}

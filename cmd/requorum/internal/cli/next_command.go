@@ -60,7 +60,7 @@ func (a *App) choicesAfter(err error) []advice.Choice {
 		return []advice.Choice{advice.Repeat(advice.Switch("--yes"))}
 	case len(offers) > 0:
 		if _, rest := agents.SplitRefusals(err); rest != nil && len(findOffers(rest)) == 0 {
-			offers = append(offers, advice.Of(advice.After(RepairCause)))
+			offers = append(offers, advice.Of(advice.After("resolve the other error above")))
 		}
 		return advice.Combine(offers...)
 	}
