@@ -229,6 +229,7 @@ func TestStoreOnMissingDisk(t *testing.T) {
 mkdir b disk; mount --bind disk b; up one 2379; $init
 requorum backup 2>said; if grep "not mounted" said; then false; fi
 umount b; warning="/b is in /etc/fstab, but is not mounted"
+requorum check | grep -m1 try: | grep "mount the disk"
 requorum backup 2>said; tr -s '\n ' ' ' <said | grep "$warning"
 requorum check | tr -s '\n ' ' ' | grep "WARNING.*$warning"
 requorum config check 2>&1 | tr -s '\n ' ' ' | grep "$warning"`).Exits(t, command.ExitOK, "under stores.main.file ")

@@ -106,7 +106,7 @@ func (c *cluster) isOwnCluster(m Member) bool {
 }
 
 func (c *cluster) replace(name string) advice.Choice {
-	return c.run("replace-member", name).Noting("gives " + name + " a copy of the others").Keeping("its old data dir")
+	return c.run("replace-member", name).Noting("gives " + name + " a copy of the others").Keeping("any old data dir")
 }
 
 func (c *cluster) replaceHealthy(name string) advice.Choice {
