@@ -57,7 +57,7 @@ func (o Options) probeStore(ctx context.Context, cfg *config.Config, st *config.
 		}
 		return []config.Problem{p}
 	}
-	if missing := st.DescribeMissingDisk(); missing != "" {
+	for _, missing := range cfg.DescribeMissingDisks(st.Name) {
 		o.Warn("%s", missing)
 	}
 	s, err := st.OpenRetrying(ctx)

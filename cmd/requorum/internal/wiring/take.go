@@ -41,7 +41,7 @@ func (t *Target) Take(ctx context.Context, repo *repository.Repository, f TakeFl
 	if missed := t.DescribeMissedRotation(); missed != "" {
 		t.Log().Warn(missed)
 	}
-	for _, missing := range t.describeMissingDisks() {
+	for _, missing := range t.Config.DescribeMissingDisks(t.Cluster.Stores...) {
 		t.Log().Warn(missing)
 	}
 	var client *cluster.Client
@@ -107,16 +107,6 @@ func (t *Target) ImportOptions(ctx context.Context) (o backup.TakeOptions, err e
 		Config:  sanitized,
 		Command: t.Command(),
 		Version: t.Build.Version, Host: Hostname(), User: Username(), Progress: t.Reporter, Log: t.Log()}, nil
-}
-
-// describeMissingDisks returns a warning for each store of the cluster whose disk is not mounted.
-func (t *Target) describeMissingDisks() (warnings []string) {
-	for _, name := range t.Cluster.Stores {
-		if missing := t.Config.Stores[name].DescribeMissingDisk(); missing != "" {
-			warnings = append(warnings, missing)
-		}
-	}
-	return warnings
 }
 
 // DescribeMissedRotation returns that the identity file has a new key which the recipients lack, or "". So it is on a
