@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"net"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -26,8 +27,14 @@ func withoutFlags(m *etcdtest.Member, prefixes ...string) []string {
 func (s *site) awaitHandshake() {
 	s.t.Helper()
 	until(s.t, "etcd serves", func() bool {
+		// Until the new process listens, the log may end with the words of the old one.
+		conn, err := net.Dial("tcp", s.Members[0].Addr())
+		if err != nil {
+			return false
+		}
+		defer conn.Close()
 		log := string(read(s.t, s.Members[0].LogFile))
-		return strings.LastIndex(log, "serving client traffic") > strings.LastIndex(log, "starting an etcd server")
+		return strings.LastIndex(log, "serving client traffic") > strings.LastIndex(log, "configuring peer listeners")
 	})
 }
 
