@@ -193,7 +193,9 @@ func TestStatusIsAhead(t *testing.T) {
 func TestSettingsChangeAfterThePlan(t *testing.T) {
 	need.Tier(t, need.Nightly)
 	t.Parallel()
-	l := newLab(t, labOptions{twoNodes: true, logical: true})
+	// The primary must outlast the stop of etcd. A replica takes its open watch for etcd until the last member has
+	// ended, so a demotion before that looks like a switchover, and needs --accept-unverified.
+	l := newLab(t, labOptions{twoNodes: true, logical: true, config: `"ttl": 45, "retry_timeout": 20`})
 	l.backup()
 	l.block(planned)
 	begun := l.begin("restore", "dcs", "--yes", "--replace-healthy", "dcs")
