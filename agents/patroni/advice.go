@@ -73,8 +73,8 @@ func (b baseline) warnings(answers []answer) (all []string) {
 		all = append(all, unread)
 	}
 	last, known := b.primary()
-	if !known && !b.Unused && !b.Complete || b.mayMissSuccessor() ||
-		b.Furthest.Timeline > max(last.Position.Timeline, b.Then.Timeline) {
+	isUnexplained := !known && !b.Unused && !b.Complete && !b.lacksOnlyGoneNodes(answers)
+	if isUnexplained || b.mayMissSuccessor() || b.Furthest.Timeline > max(last.Position.Timeline, b.Then.Timeline) {
 		all = append(all, "A newly added node may be the last primary: start it, or list it in `rest`")
 	}
 	answers, unasked := b.Gone.without(answers, b.Unasked)

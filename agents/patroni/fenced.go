@@ -33,6 +33,13 @@ func (m machines) without(answers []answer, unasked []string) ([]answer, []strin
 		slices.DeleteFunc(unmatched(answers, unasked), isGone)
 }
 
+// lacksOnlyGoneNodes reports whether some nodes are on gone machines, and the others, at least one, all answer.
+func (b baseline) lacksOnlyGoneNodes(answers []answer) bool {
+	others, unasked := b.Gone.without(answers, b.Unasked)
+	isSilent := func(w answer) bool { return w.err != nil }
+	return len(others) > 0 && len(others) < len(answers) && len(unasked) == 0 && !slices.ContainsFunc(others, isSilent)
+}
+
 // isOn reports whether the node with this URL has one of these names or addresses.
 func (r *release) isOn(node string, machine []string) bool {
 	return isOn(node, r.base.Names[node], machine)

@@ -69,3 +69,24 @@ func TestCheckWithoutGoneMachines(t *testing.T) {
 		t.Errorf("%s, %v; next: %q\n%s", v.Verdict, err, v.Next, list(v))
 	}
 }
+
+func TestPlanAnnouncesPromotionWithoutGoneNodes(t *testing.T) {
+	for name, test := range map[string]struct {
+		gone                     machines
+		timeline                 int64
+		promotes, warnsOfNewNode bool
+	}{
+		"all silent nodes are gone":  {gone: machines{{"db1"}, {"db2"}}, timeline: 3, promotes: true},
+		"a promotion was not stored": {gone: machines{{"db1"}, {"db2"}}, timeline: 4, promotes: true, warnsOfNewNode: true},
+		"another node is silent":     {gone: machines{{"db1"}}, timeline: 3, warnsOfNewNode: true},
+		"no machine is gone":         {timeline: 3, warnsOfNewNode: true},
+	} {
+		w := newWorld(t, agents.Options{}, nil, nil, replicaAt(test.timeline, 100))
+		w.base.Gone, w.base.Then.Timeline = test.gone, 3
+		plan, warnings := w.base.describe(w.answers()), strings.Join(w.base.warnings(w.answers()), ". ")
+		if strings.Contains(plan, "remaining node is promoted") != test.promotes ||
+			strings.Contains(warnings, "newly added node") != test.warnsOfNewNode {
+			t.Errorf("%s: the plan is %q, and warns: %s", name, plan, warnings)
+		}
+	}
+}

@@ -113,7 +113,7 @@ type baseline struct {
 	Fork *gap `json:"fork,omitempty"`
 	// Silence is nil if a node has answered the plan.
 	Silence *silence `json:"silence,omitempty"`
-	// Gone are the machines that the plan gives up. They only shorten its warnings.
+	// Gone are the machines that the plan gives up. They only change its text.
 	Gone machines `json:"gone,omitempty"`
 }
 
@@ -419,6 +419,8 @@ func (b *baseline) describe(answers []answer) string {
 		}
 	} else if b.Unused {
 		said[0] = "the backup has no member of it, and no node answers"
+	} else if b.lacksOnlyGoneNodes(answers) {
+		said[0] = "the last primary may be gone, so the most advanced remaining node is promoted"
 	}
 	for _, w := range answers {
 		switch one := w.nodeState(b.node(w.base).Name); {

@@ -201,7 +201,7 @@ func (b baseline) boundLoss(leader answer) string {
 	if m.Node == leader.name {
 		known = fmt.Sprintf("%s was the primary until at least %s", m.Node, formatTime(until))
 	}
-	lost := time.Unix(b.lostAt(), 0)
+	lost := time.Unix(b.lostAt(), 0) // can be late, because a node does not notice the loss at once
 	switch {
 	case b.lostAt() == 0 || lost.Add(b.TTL).Before(until):
 		return known + ", and when etcd was lost is unknown"
@@ -210,7 +210,7 @@ func (b baseline) boundLoss(leader answer) string {
 	case lost.Before(until): // a primary outlasts etcd for a moment
 		lost = until
 	}
-	return fmt.Sprintf("%s; %s ran until about %s, if it failed with etcd", known, m.Node, formatTime(lost))
+	return fmt.Sprintf("%s; %s stopped by about %s, if it failed with etcd", known, m.Node, formatTime(lost))
 }
 
 // formatTime writes a moment for a person.

@@ -163,8 +163,8 @@ func TestUnknownLossIsBounded(t *testing.T) {
 		primary string
 		db1     nodeState
 	}{
-		"db1 has all that db2 reported until 12:28:05; db2 ran until about 12:28:23": {"db2", nodeState{Seen: lost}},
-		"db1 has all that db2 reported until 12:28:20; db2 ran until about 12:28:23": {"db2",
+		"db1 has all that db2 reported until 12:28:05; db2 stopped by about 12:28:23": {"db2", nodeState{Seen: lost}},
+		"db1 has all that db2 reported until 12:28:20; db2 stopped by about 12:28:23": {"db2",
 			nodeState{Seen: lost, Position: at, LastCommit: storedAt.Add(15 * time.Second)}},
 		"db1 has all that db2 reported until 12:28:05, and when etcd was lost is unknown": {"db2", nodeState{}},
 		"db1 was the primary until at least 12:28:05, and etcd was lost at about 12:28:23": {"db1",
