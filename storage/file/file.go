@@ -265,6 +265,9 @@ func syncDir(dir string) error {
 	return err
 }
 
+// errNoDisk has the likely cause before any colon, because a repeated failure is printed only up to there.
+var errNoDisk = fmt.Errorf("%w (is the disk mounted?)", storage.ErrNoBucket)
+
 // checkMounted makes sure that the store's disk is there, if it has one of its own.
 func (s *Store) checkMounted() error {
 	if !s.mounted {
@@ -285,9 +288,7 @@ func (s *Store) checkMounted() error {
 		return err
 	}
 	if here.Dev == system.Dev {
-		return fmt.Errorf("%w: %s is on the system's own disk, and should be on another (mounted: true): is "+
-			"that mounted?",
-			storage.ErrNoBucket, s.dir)
+		return fmt.Errorf("%w: %s is on the system's own disk, and should be on another (mounted: true)", errNoDisk, s.dir)
 	}
 	return nil
 }
@@ -311,9 +312,7 @@ func (s *Store) makeRoot() error {
 }
 
 func (s *Store) missingParent() error {
-	return fmt.Errorf("%w: %s does not exist; is the disk mounted? If the path is right, create it",
-		storage.ErrNoBucket,
-		filepath.Dir(s.dir))
+	return fmt.Errorf("%w: %s does not exist. If the path is right, create it", errNoDisk, filepath.Dir(s.dir))
 }
 
 // Get implements [storage.Store].

@@ -48,7 +48,7 @@ func TestNotMounted(t *testing.T) {
 		break
 	}
 	for op, err := range map[string]error{"put": putErr, "get": getErr, "list": listErr} {
-		if !errors.Is(err, storage.ErrNoBucket) || !strings.Contains(err.Error(), "is that mounted?") {
+		if !errors.Is(err, storage.ErrNoBucket) || !strings.Contains(err.Error(), "is the disk mounted?") {
 			t.Errorf("%s on the system's disk: %v", op, err)
 		}
 	}
