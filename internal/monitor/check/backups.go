@@ -105,12 +105,8 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 		c.Readiness = s.Readiness
 	}
 	c.Unread = c.LastBackup == nil && s.SnapshotsErr != nil
-	for _, f := range s.Judge(c.Cluster, now, t.Objectives) {
-		if f.Name == health.RPO && len(t.MissingDisks) > 0 { // a new backup would go beneath the mount point
-			f = f.Offering(advice.Run("check", c.Cluster).After("mount the disk of the store"))
-		}
-		c.add(f)
-	}
+	s.LacksDisk = len(t.MissingDisks) > 0
+	c.add(s.Judge(c.Cluster, now, t.Objectives)...)
 }
 
 // describeUncompared returns why a cluster that serves is not known to continue the backups that were found, or "".
