@@ -222,6 +222,15 @@ $init 2>&1 | grep "one uses paths that a reboot.*: .*/run/link, $PWD/run/log$"
 grep "data_dir: $PWD/real$" requorum.yaml`).Exits(t, command.ExitOK)
 }
 
+// The cause of a store's failure is printed once, but the last error must still point at the disk.
+func TestLastErrorNamesMissingDisk(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `up one 2379; $init
+sed -i "s|$PWD/b|$PWD/away/b|" requorum.yaml
+REQUORUM_DETAIL= requorum backup`).Exits(t, command.ExitError,
+		"requorum: store main: no such bucket or directory (is the disk mounted?)")
+}
+
 // A backup into the mount point of a missing disk succeeds, with a warning.
 func TestStoreOnMissingDisk(t *testing.T) {
 	t.Parallel()
@@ -229,6 +238,7 @@ func TestStoreOnMissingDisk(t *testing.T) {
 mkdir b disk; mount --bind disk b; up one 2379; $init
 requorum backup 2>said; if grep "not mounted" said; then false; fi
 umount b; warning="/b is in /etc/fstab, but is not mounted"
+requorum check | grep "no backup is in reach"
 requorum check | grep -m1 try: | grep "mount the disk"
 requorum backup 2>said; tr -s '\n ' ' ' <said | grep "$warning"
 requorum check | tr -s '\n ' ' ' | grep "WARNING.*$warning"
