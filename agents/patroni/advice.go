@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // noReinit warns of a command that Patroni refuses without a leader, but accepts while the leader key is reserved.
@@ -103,6 +104,11 @@ func (h hold) adviseSplit(s *scope) string {
 // adviseMissing returns why no node is released yet, and what to do.
 func (r *release) adviseMissing(s *sample, h hold, c choice) string {
 	risk := c.risk()
+	for _, n := range c.missing {
+		if n.err == nil && n.Role == "replica" { // another node could start as a second primary
+			risk += r.adviseRestart(n.Name, n.State)
+		}
+	}
 	start := "Start what is down, or correct its address in rest. If it is lost, with Patroni and PostgreSQL stopped, " +
 		"or if that address never had a node"
 	if unasked := unmatched(s.answers, r.base.Unasked); len(c.missing) == 0 && len(unasked) > 0 {
@@ -141,6 +147,15 @@ func (r *release) adviseMissing(s *sample, h hold, c choice) string {
 		waits += ". If PostgreSQL's log blames an older setting, such as wal_level: `patronictl edit-config`"
 	}
 	return waits
+}
+
+// adviseRestart returns a further sentence for a node whose start has failed, or "". If a demotion is slow, Patroni can
+// start PostgreSQL twice at once. It then reports the failed start until a restart, although the other one runs.
+func (r *release) adviseRestart(name, state string) string {
+	if name == "" || state != "start failed" {
+		return ""
+	}
+	return ". If this state lasts, run `patronictl restart " + ctlWord(r.dir) + " " + safetext.Command(name) + "`"
 }
 
 // adviseAfterLoss returns what to do about the rows that only one node had.

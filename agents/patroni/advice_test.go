@@ -178,3 +178,26 @@ func TestAdviceAfterOneSample(t *testing.T) {
 		t.Errorf("next: %s\n%s", v.Next, list(v))
 	}
 }
+
+func TestLeaderWithFailedStartIsToBeRestarted(t *testing.T) {
+	w := newWorld(t, agents.Options{}, demotedAt(3, 0x4000), witnessAt(3, 0x3000))
+	w.expect(1, "db1")
+	for state, isAdvised := range map[string]bool{"start failed": true, "starting": false} {
+		s := &sample{scope: readScope(dir, agentstest.NewBackup().Put(dir+"leader", "db1", 1).Keys(dir)),
+			names: map[string]answer{"db1": {name: "db1", status: *downAs("primary", state)}}}
+		changes, waits := w.r.lead(s, hold{}, nil)
+		if len(changes) > 0 || strings.Contains(waits, "`patronictl restart main db1`") != isAdvised {
+			t.Errorf("in state %q, there are %d changes, and it %s", state, len(changes), waits)
+		}
+	}
+}
+
+func TestOnlyAReplicaIsToBeRestartedBeforeTheRelease(t *testing.T) {
+	for role, isAdvised := range map[string]bool{"replica": true, "primary": false} {
+		w := newWorld(t, agents.Options{}, downAs(role, "start failed"), replicaAt(3, 0x3000))
+		w.expect(60, "starting")
+		if strings.Contains(w.r.waits, "`patronictl restart main db1`") != isAdvised {
+			t.Errorf("for a %s, the advice is: %s", role, w.r.waits)
+		}
+	}
+}

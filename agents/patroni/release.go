@@ -300,7 +300,7 @@ func (r *release) end(s *sample, h hold, nodes []contender) ([]agents.Change, st
 	if i < 0 {
 		if w, answers := s.names[string(s.scope.value("leader"))]; answers {
 			return nil, fmt.Sprintf("waits for %s, which has the leader key, to answer as the primary. Its PostgreSQL "+
-				"is in state %q", w.name, w.State)
+				"is in state %q%s", w.name, w.State, r.adviseRestart(w.name, w.State))
 		}
 		return nil, fmt.Sprintf("waits for %s, which has the leader key, to answer as the primary. If requorum "+
 			"cannot ask it, --accept-unverified %s believes its registration", s.scope.value("leader"), s.scope.word())
