@@ -17,6 +17,9 @@ var patroniIncidents = []incident{
 		cause: "empty", check: "FIRST: if the last primary is away", alert: emptyAlert, lines: 30},
 	{row: 9, name: "two replicas gone with Patroni", primary: "h1", happen: (*scene).destroyReplicas, flags: twoGone,
 		cause: "the quorum is lost", code: command.ExitPartly, alert: goneAlert},
+	{row: 9, name: "start failed with Patroni", primary: "h1", prepare: (*scene).imitateDoubleStart,
+		happen: (*scene).destroyReplicas, flags: twoGone, cause: "the quorum is lost", code: command.ExitPartly,
+		alert: goneAlert},
 	{row: 9, name: "primary gone with Patroni", primary: "h2", happen: (*scene).destroyPrimary, flags: twoGone,
 		cause: "the quorum is lost", code: command.ExitPartly, alert: goneAlert},
 	{row: 10, name: "no space with Patroni", primary: "h2", prepare: (*scene).lowerQuota, happen: (*scene).reachQuota,
@@ -46,6 +49,18 @@ func (s *scene) startEmptyUnderPatroni() {
 func (s *scene) destroyReplicas() {
 	s.destroyTwo()
 	s.awaitPage()
+}
+
+// imitateDoubleStart leaves Patroni on the first host, from its next promotion on, as two starts at once leave it:
+// PostgreSQL runs, and its state is "start failed".
+func (s *scene) imitateDoubleStart() {
+	const source = "/usr/lib/python3/dist-packages/patroni/postgresql/__init__.py"
+	s.all[0].file(s.t, source, s.all[0].read(s.t, source)+`
+def promote(self, *args, original=Postgresql.promote, **named):
+    self.set_state('start failed')
+    return original(self, *args, **named)
+Postgresql.promote = promote
+`, 0o644)
 }
 
 // destroyPrimary ends two machines while the third lags behind, so some rows are gone with them.

@@ -30,10 +30,15 @@ func converse(t testing.TB, o command.Options, isTrue func(condition string) boo
 	}, args...)
 }
 
-// answerQuestions runs a command on a terminal. A question has either a name to type, or a condition to confirm.
+// advisedRestart matches the way out of a race in Patroni, which any slow demotion can meet.
+var advisedRestart = regexp.MustCompile("lasts,\\s+run\\s+`patronictl (restart [^`]+)`")
+
+// answerQuestions runs a command on a terminal. A question has either a name to type, or a condition to confirm. An
+// [advisedRestart] is typed once, in a second session.
 func answerQuestions(t testing.TB, o command.Options, answer func(name, condition string) string,
 	args ...string) command.Result {
 	keyboard, terminal := command.OpenTerminal(t)
+	secondSession, hasRestarted := o, false
 	o.Through = append([]string{"sh", "-c", `exec "$@" <"$0"`, terminal}, o.Through...)
 	c := command.Start(t, o, args...)
 	for answered := 0; ; { // until the command ends, or its time is over
@@ -45,6 +50,11 @@ func answerQuestions(t testing.TB, o command.Options, answer func(name, conditio
 		for _, asked := range question.FindAllStringSubmatch(c.Stderr.String(), -1)[answered:] {
 			fmt.Fprintln(keyboard, answer(asked[1], asked[2]))
 			answered++
+		}
+		if advised := advisedRestart.FindStringSubmatch(c.Stderr.String()); advised != nil && !hasRestarted {
+			const config = `"$(grep -l ^scope: /etc/patroni/*.yml | head -1)"`
+			t.Log(command.Run(t, secondSession, "sh", "-c", "patronictl -c "+config+" "+advised[1]+" --force"))
+			hasRestarted = true
 		}
 	}
 }
