@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -16,7 +15,6 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
@@ -238,20 +236,9 @@ func registered(t testing.TB, client *clientv3.Client, all ...*standIn) {
 
 // listenIn listens in a network namespace.
 func listenIn(ns, addr string) (l net.Listener, err error) {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		runtime.LockOSThread() // which ends with this goroutine; a socket stays where it was made
-		var away *os.File
-		if away, err = os.Open("/run/netns/" + ns); err != nil {
-			return
-		}
-		defer away.Close()
-		if err = unix.Setns(int(away.Fd()), unix.CLONE_NEWNET); err != nil {
-			return
-		}
+	err = inNetwork(ns, func() error {
 		l, err = net.Listen("tcp", addr)
-	}()
-	<-done
+		return err
+	})
 	return l, err
 }

@@ -270,6 +270,10 @@ func dialFrom(ctx context.Context, ns, addr string) (conn net.Conn, err error) {
 	return conn, err
 }
 
+// init keeps [inNetwork] off the main thread. A process counts as a part of the network of that thread, and the tests
+// await and kill the processes of a network.
+func init() { runtime.LockOSThread() }
+
 // inNetwork calls f in a network namespace.
 func inNetwork(ns string, f func() error) error {
 	runtime.LockOSThread() // the thread is in that network for a moment: a socket stays where it was made
