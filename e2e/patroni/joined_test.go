@@ -30,6 +30,7 @@ func joinedLab(t *testing.T, o labOptions) *lab {
 // loseWithPrimary is a disaster that takes etcd and c. The others are up and can follow each other.
 func (l *lab) loseWithPrimary() {
 	l.t.Helper()
+	l.etcd.Kill(l.t) // first: if a node saw etcd after the end of c, the restore must allow for a successor
 	l.node("c").kill()
 	l.lose()
 	l.letIn("a")
