@@ -36,7 +36,7 @@ func (s *site) mustBeReady(code int, summary string, words ...string) *readiness
 func TestReadiness(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
-	s.mustBeReady(command.ExitOK, "data not tried, hosts proven, clients not tried", "there is no backup yet")
+	s.mustBeReady(command.ExitOK, "data not tried, hosts proven, clients not tried", "no backup was found")
 	etcdtest.MustFill(t, s.Client(t), etcdtest.FillOptions{Keys: 10})
 	first := s.backup()
 	if !s.mustBeReady(command.ExitOK, "data proven, hosts proven, clients not tried").Ready {

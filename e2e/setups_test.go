@@ -231,7 +231,7 @@ REQUORUM_DETAIL= requorum backup`).Exits(t, command.ExitError,
 		"requorum: store main: no such bucket or directory (is the disk mounted?)")
 }
 
-// A backup into the mount point of a missing disk succeeds, with a warning.
+// A command that opens a store warns once of its missing disk. A backup into the mount point succeeds.
 func TestStoreOnMissingDisk(t *testing.T) {
 	t.Parallel()
 	inPrivate(t, `mount -t tmpfs none /etc; echo "/dev/sdb $PWD/b ext4 nofail 0 2" >/etc/fstab
@@ -240,9 +240,16 @@ requorum backup 2>said; if grep "not mounted" said; then false; fi
 umount b; warning="/b is in /etc/fstab, but is not mounted"
 requorum check | grep "no backup is in reach"
 requorum check | grep -m1 try: | grep "mount the disk"
-requorum backup 2>said; tr -s '\n ' ' ' <said | grep "$warning"
+requorum check 2>&1 | sed -n 1p | grep "^CRITICAL.*last backup not known"
+requorum list 2>&1 | grep "no backup is in reach; mount the disk"
+warns_once() {
+	REQUORUM_DETAIL= requorum "$@" >said 2>&1 || true; cat said
+	test "$(tr -s '\n ' ' ' <said | grep -o "$warning" | wc -l)" = 1
+}
+for words in list verify "restore dcs --plan" "repair --plan" backup "config check"; do warns_once $words; done
+requorum backup
 requorum check | tr -s '\n ' ' ' | grep "WARNING.*$warning"
-requorum config check 2>&1 | tr -s '\n ' ' ' | grep "$warning"`).Exits(t, command.ExitOK, "under stores.main.file ")
+kill -9 $!; wait; rm -r one/member; warns_once repair --plan`).Exits(t, command.ExitOK, "under stores.main.file ")
 }
 
 // The etcd of a container has the same path for its data dir. It is neither stopped nor waited for. The store is in

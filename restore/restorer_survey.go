@@ -193,7 +193,7 @@ func (s *survey) addDataError(err error) {
 	try := advice.CheckConfig()
 	switch {
 	case len(s.g.history.snaps) == 0 && s.g.history.err == nil:
-		f.What, try = "there is no backup yet", advice.Run("backup", s.Cluster)
+		f.What, try = "no backup was found", advice.Run("backup", s.Cluster)
 	case errors.Is(err, storage.ErrDenied), errors.Is(err, fs.ErrPermission):
 		try = try.After("become a user who may read the backups and write to spool_dir")
 	case errors.Is(err, seal.ErrCannotDecrypt) && !keysAreProven: // that check has the advice

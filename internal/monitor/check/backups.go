@@ -104,8 +104,8 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	if s.Readiness, err = t.LastReadiness(ctx, glance); err == nil || s.Readiness.HasFailed() { // else it is unknown
 		c.Readiness = s.Readiness
 	}
-	c.Unread = c.LastBackup == nil && s.SnapshotsErr != nil
 	s.LacksDisk = len(t.MissingDisks) > 0
+	c.Unread = c.LastBackup == nil && (s.SnapshotsErr != nil || s.LacksDisk)
 	c.add(s.Judge(c.Cluster, now, t.Objectives)...)
 }
 

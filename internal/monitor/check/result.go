@@ -38,7 +38,7 @@ type Result struct {
 	// Facts are all that was gathered for the diagnosis.
 	Facts diagnosis.Facts `json:"-"`
 
-	// Unread reports that not every store could be listed, and that the others have no backup.
+	// Unread reports that a store could not be listed or lacks its disk, and that the others have no backup.
 	Unread bool `json:"-"`
 
 	found    []health.Finding

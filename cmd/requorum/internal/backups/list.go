@@ -115,8 +115,7 @@ func runList(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
 		return err
 	}
 	if len(rows) == 0 {
-		a.PrintNote("no backups; %s",
-			cmp.Or(targets[0].AdviseOtherClusters(ctx), "take one with: "+a.Spell(advice.Command{Verb: "backup"})))
+		noteEmptyList(ctx, a, targets)
 		return partly
 	}
 	a.PrintNote("%s", commonFacts(rows))
@@ -127,6 +126,16 @@ func runList(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
 		}
 	}
 	return partly
+}
+
+// noteEmptyList prints what to do if no backup was found.
+func noteEmptyList(ctx context.Context, a *cli.App, targets []*wiring.Target) {
+	if slices.ContainsFunc(targets, func(t *wiring.Target) bool { return len(wiring.MissingDisks(t)) > 0 }) {
+		a.PrintNote("no backup is in reach; mount the disk of the store")
+		return
+	}
+	a.PrintNote("no backups; %s",
+		cmp.Or(targets[0].AdviseOtherClusters(ctx), "take one with: "+a.Spell(advice.Command{Verb: "backup"})))
 }
 
 // noteLines prints damaged copies, saved imports, and the newest backup of each line if there are several.

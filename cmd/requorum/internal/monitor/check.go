@@ -51,6 +51,7 @@ func runCheck(ctx context.Context, env *wiring.Env, args []string, wait time.Dur
 	if len(args) == 1 {
 		name = args[0]
 	}
+	env.ReportsDisks = true
 	t, err := env.Target(name)
 	if err != nil {
 		return err

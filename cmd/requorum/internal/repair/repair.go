@@ -80,6 +80,7 @@ type repairRun struct {
 }
 
 func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
+	env.ReportsDisks = true // the commands that it runs warn by themselves
 	if r.discovered, err = discoverUnlessConfigured(ctx, env, r.repairFlags); err != nil {
 		return err
 	}

@@ -42,6 +42,7 @@ Exit code 2 if the configuration has a mistake, 3 if it has none and a restore w
 }
 
 func runConfigCheck(ctx context.Context, env *wiring.Env, offline bool) error {
+	env.ReportsDisks = true
 	if offline {
 		return checkConfigTo(ctx, env, depthFiles)
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"os"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -27,6 +28,9 @@ type Env struct {
 	Build         Build
 	Resumes       bool // the command may resume an unfinished run
 	AllowUnsigned bool // see AddAllowUnsigned
+	ReportsDisks  bool // the command has missing disks among its results, so they are not logged
+
+	diskWarnings *sync.Map // the warnings of missing disks that the log has already, as keys
 
 	SSH        *ssh.Hosts // that members live on; nil until one is asked for
 	tunnels    *tunnels   // through members' machines
@@ -45,7 +49,9 @@ type Build struct {
 }
 
 // NewEnv returns an Env without connections. The caller ends later ones with DisconnectHosts.
-func NewEnv(a *cli.App, b Build) *Env { return &Env{App: a, Build: b, tunnels: &tunnels{}} }
+func NewEnv(a *cli.App, b Build) *Env {
+	return &Env{App: a, Build: b, diskWarnings: &sync.Map{}, tunnels: &tunnels{}}
+}
 
 // Clone returns an Env whose streams, flags and log can be changed without an effect on env. They share the tunnels.
 func (env *Env) Clone() *Env {

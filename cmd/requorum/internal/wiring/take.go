@@ -41,9 +41,7 @@ func (t *Target) Take(ctx context.Context, repo *repository.Repository, f TakeFl
 	if missed := t.DescribeMissedRotation(); missed != "" {
 		t.Log().Warn(missed)
 	}
-	for _, missing := range t.Config.DescribeMissingDisks(t.Cluster.Stores...) {
-		t.Log().Warn(missing)
-	}
+	warnOfMissingDisks(t) // for the service, which opens the stores only at its start
 	var client *cluster.Client
 	if f.File == "" || len(t.Cluster.Endpoints) > 0 {
 		var err error

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"filippo.io/age"
@@ -45,7 +46,7 @@ type Target struct {
 func (t *Target) WithLog(log *slog.Logger) *Target {
 	own := *t
 	own.Env = t.Clone()
-	own.Logger = log
+	own.Logger, own.diskWarnings = log, &sync.Map{}
 	return &own
 }
 
@@ -86,6 +87,7 @@ func (t *Target) Repository(ctx context.Context) (*repository.Repository, error)
 
 // RepositoryOptions opens the stores of the cluster, and returns them with its keys and signers.
 func (t *Target) RepositoryOptions(ctx context.Context) (repository.Options, error) {
+	warnOfMissingDisks(t)
 	o := repository.Options{Cluster: t.Cluster.Name, Path: t.Cluster.Path, Log: t.Log(),
 		SweepAfter: time.Duration(t.Cluster.SweepAfter), Identities: t.Identities, Trust: t.Cluster.Trust()}
 	o.Trust.AllowUnsigned = t.AllowUnsigned
