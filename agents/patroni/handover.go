@@ -47,9 +47,10 @@ func (r *release) noticeHandovers(ctx context.Context, s *sample, h hold) {
 func (n nodeState) mayBeDemoted() bool { return n.Seen > 0 && (n.Led != "" || n.Position.LSN == 0) }
 
 // examineDemoted withdraws the proof of a primary that only looks as if the loss of etcd had demoted it. It reports
-// whether its disk shows that.
+// whether its disk shows that, and an unknown node may have succeeded it.
 func (r *release) examineDemoted(ctx context.Context, s *sample, h hold, w answer) bool {
-	// Patroni demotes a primary no earlier than retry_timeout after it has seen etcd, and even a stop writes WAL.
+	// Patroni demotes a primary no earlier than retry_timeout after it has seen etcd, and even a stop writes WAL. But
+	// it takes an open watch for etcd, so a primary also loses its proof if it is demoted while etcd shuts down.
 	seen := time.Unix(r.base.node(w.base).Seen+1, 0) // by the same clock
 	written, exact := r.findLastWrite(ctx, s, w, seen)
 	// Commits that end just before count only while a node is missing: else every quiet database would need a flag.
@@ -59,7 +60,7 @@ func (r *release) examineDemoted(ctx context.Context, s *sample, h hold, w answe
 	if written.Before(seen) && (exact || likely) {
 		r.record(w.base, finding{HandedOver: true})
 	}
-	return written.Before(seen) && exact
+	return written.Before(seen) && exact && !r.base.Listed
 }
 
 // lostAt returns the last time at which any node saw an etcd in which an unknown node could be promoted, in unix

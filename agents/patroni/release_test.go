@@ -274,6 +274,17 @@ func TestSwitchoverAtTheLoss(t *testing.T) {
 		w.again("main")
 		w.expect(11, "db2")
 	})
+	t.Run("it was demoted while the restore stopped etcd", func(t *testing.T) {
+		w := newWorld(t, agents.Options{}, nil, demotedAt(4, 0x5000))
+		w.done.PatroniNodes = func(context.Context, string) ([]agents.PatroniNode, error) {
+			return []agents.PatroniNode{{Scope: "main", REST: "db2:80", Written: lostAt}}, nil
+		}
+		w.base.Listed = true
+		w.again()
+		w.expect(60, "paused", "db1", "--accept-unverified") // a known node may still have succeeded it
+		w.nodes["db1"] = replicaAt(4, 0x5000)
+		w.expect(60, "db2")
+	})
 	before, found := new(lostAt.Unix()-10), map[string]int64{"http://db2": 4}
 	for name, test := range map[string]struct {
 		listed  bool
