@@ -136,7 +136,7 @@ fuzz: ## every fuzz target for a moment (FUZZTIME=50000x, or a duration)
 	done
 
 soak: servers ## serve under load while members, store and replicas fail at random (SOAK=4m)
-	REQUORUM_SOAK=$(SOAK) $(GO) test ./e2e -run '^TestSoak$$' -v -timeout 60m
+	REQUORUM_SOAK=$(SOAK) $(GO) test -count 1 ./e2e -run '^TestSoak$$' -v -timeout 60m
 
 chaos: servers ## kill backups, capture, restores and rollbacks at random moments, and compare every row (ROUNDS=1000, SEED=n continues)
 	REQUORUM_CHAOS=$(ROUNDS) REQUORUM_CHAOS_SEED=$(SEED) $(GO) test -count 1 ./e2e -run '^TestChaos$$' -v \
