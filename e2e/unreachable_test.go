@@ -167,13 +167,22 @@ func TestReplacedMachinesServe(t *testing.T) {
 
 // manage starts the members again whenever they have ended, as a service manager does, until the returned function is
 // called.
+//
+// The scripts of a member count no restarts, so a restore must see several of its processes to know that it keeps
+// crashing. Where many files are open, a search for processes takes longer than such an etcd lives. So a second of
+// quick starts is followed by a slow one.
 func manage(t *testing.T, members ...*etcdtest.Member) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	for _, m := range members {
 		wg.Go(func() {
+			var lastSlowStart time.Time
 			for ctx.Err() == nil {
-				m.Boot(t)
+				started := !m.Running() && m.Boot(t)
+				if started && time.Since(lastSlowStart) > time.Second {
+					m.PauseFor(2 * time.Second)
+					lastSlowStart = time.Now()
+				}
 				select {
 				case <-ctx.Done():
 				case <-time.After(10 * time.Millisecond): // so that it runs nearly all the time
@@ -213,6 +222,7 @@ func TestLostClusterIsRestored(t *testing.T) {
 		etcdtest.MustEqual(t, want, s.rows())
 	})
 	t.Run("two keep crashing", func(t *testing.T) {
+		s := s.in(t)
 		s.Kill(t)
 		s.Members[2].Wipe(t)
 		for _, m := range s.Members[:2] {

@@ -81,6 +81,14 @@ func (m *Member) Resume(t testing.TB) {
 	}
 }
 
+// PauseFor pauses the member, waits, and continues it. The member may have ended, or end meanwhile.
+func (m *Member) PauseFor(d time.Duration) {
+	if m.process.signal(syscall.SIGSTOP) == nil {
+		time.Sleep(d)
+		_ = m.process.signal(syscall.SIGCONT) // fails only if it has ended
+	}
+}
+
 // Wipe removes the data directory. The member must not be running.
 func (m *Member) Wipe(t testing.TB) {
 	t.Helper()
