@@ -67,11 +67,12 @@ func newSite(t *testing.T) site {
 		t.Fatal("this test runs only in the lab's own engine")
 	}
 	t.Cleanup(func() {
-		script := `docker ps -aq | xargs -r docker rm -f && docker volume prune -f && docker network prune -f`
+		// One at a time: the engine can deadlock when several containers leave a network at once.
+		script := `docker ps -aq | xargs -r -n 1 docker rm -f && docker volume prune -f && docker network prune -f`
 		if t.Failed() {
 			script = `docker ps -a; for c in $(docker ps -aq); do docker logs -n 4 $c; done; ` + script
 		}
-		if out, err := exec.Command("sh", "-c", script).CombinedOutput(); err != nil || t.Failed() {
+		if out, err := exec.Command("timeout", "2m", "sh", "-c", script).CombinedOutput(); err != nil || t.Failed() {
 			t.Errorf("the containers at the end: %v\n%s", err, out)
 		}
 	})
