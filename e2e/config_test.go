@@ -168,7 +168,7 @@ func TestNoConfiguration(t *testing.T) {
 			}
 		})
 	}
-	s.run("backup", "dcs").Exits(t, command.ExitUsage, "no configuration file", "--endpoints", "--store")
+	s.run("backup", "dcs").Exits(t, command.ExitUsage, "no configuration file", "requorum init", "--store")
 	s.run("backup", "dcs", "--endpoints", s.Endpoints()[0]).Exits(t, command.ExitUsage, "--store")
 	s.run("list", "dcs", "--store", "ftp://x/y").Exits(t, command.ExitUsage, "--store", "s3://bucket/prefix")
 	s.run("list", "dcs", "--store", "s3://b/p?secret_key=hunter2").Exits(t, command.ExitUsage, "ps")

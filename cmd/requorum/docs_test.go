@@ -37,7 +37,9 @@ func TestReferenceIsWhole(t *testing.T) {
 	}
 	root := newRoot(&wiring.Env{App: &cli.App{}})
 	var want strings.Builder
-	want.WriteString("\n### Store flags\n" + flagTable + sharedStoreRows(root))
+	for _, shared := range sharedFlags {
+		want.WriteString("\n### " + shared.title + " flags\n" + flagTable + shared.usualRows(root))
+	}
 	for _, g := range root.Groups() {
 		for _, c := range root.Commands() {
 			if c.GroupID == g.ID {
@@ -67,14 +69,25 @@ func TestReferenceIsWhole(t *testing.T) {
 	}
 }
 
-// storeFlags are those that many commands share. The page explains them once, as the command show has them.
-var storeFlags = []string{"store", "path", "identity-file", "signer", "spool-dir", "allow-tmpfs-spool"}
+// A sharedGroup has flags that many commands share. The page explains them once, as the command diff has them.
+type sharedGroup struct {
+	title string
+	names []string
+}
+
+var sharedFlags = []sharedGroup{
+	{"Store", []string{"store", "path"}},
+	{"Identity", []string{"identity-file", "signer"}},
+	{"Spool", []string{"spool-dir", "allow-tmpfs-spool"}},
+	{"Cluster", []string{"endpoints", "ca", "cert", "key", "server-name", "username", "user", "password-file",
+		"recipient"}},
+}
 
 const flagTable = "\n| flag | default | meaning |\n| --- | --- | --- |\n"
 
-// storeRows returns the rows of the store flags that a command has.
-func storeRows(c *cobra.Command) (rows string) {
-	for _, name := range storeFlags {
+// rows returns the rows of those flags of the group that a command has.
+func (g sharedGroup) rows(c *cobra.Command) (rows string) {
+	for _, name := range g.names {
 		if f := c.Flags().Lookup(name); f != nil {
 			rows += flagRow(f)
 		}
@@ -82,9 +95,9 @@ func storeRows(c *cobra.Command) (rows string) {
 	return rows
 }
 
-func sharedStoreRows(root *cobra.Command) string {
-	show, _, _ := root.Find([]string{"show"})
-	return storeRows(show)
+func (g sharedGroup) usualRows(root *cobra.Command) string {
+	diff, _, _ := root.Find([]string{"diff"})
+	return g.rows(diff)
 }
 
 func flagRow(f *pflag.Flag) string {
@@ -113,9 +126,15 @@ func document(w *strings.Builder, c *cobra.Command) {
 		fmt.Fprintf(w, "```\n%s\n```\n", c.UseLine())
 	}
 	explained := []string{"help", "dry-run"} // in the head of the page
-	if storeRows(c) == sharedStoreRows(c.Root()) {
-		explained = append(explained, storeFlags...)
-		w.WriteString("\nIt takes the [store flags](#store-flags).\n")
+	var links []string
+	for _, shared := range sharedFlags {
+		if shared.rows(c) == shared.usualRows(c.Root()) {
+			explained = append(explained, shared.names...)
+			links = append(links, fmt.Sprintf("[%s](#%[1]s-flags)", strings.ToLower(shared.title)))
+		}
+	}
+	if len(links) > 0 {
+		fmt.Fprintf(w, "\nShared flags: %s.\n", strings.Join(links, ", "))
 	}
 	var rows strings.Builder
 	c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {

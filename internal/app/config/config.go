@@ -85,6 +85,8 @@ type Cluster struct {
 	Distribution distribution.Name `yaml:"distribution"`
 
 	AfterRestore *application.HookConfig `yaml:"after_restore"`
+
+	flagStore string // the place of the first store, if flags describe the cluster
 }
 
 // Schedules are the times at which serve does something by itself.

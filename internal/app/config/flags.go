@@ -1,6 +1,7 @@
 package config
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/url"
@@ -9,7 +10,9 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -30,7 +33,16 @@ type Flags struct {
 	SpoolDir        string // default as in a file for root, else in the user's cache directory
 	AllowTmpfsSpool bool
 	StatefulSet     *StatefulSet
+
+	Schedules []string // of backups; with any, changes are captured too
+	Keep      []string // keys of the retention with their values, such as hourly=48; empty keeps all backups
 }
+
+// Defaults of a cluster that flags describe.
+const (
+	DefaultCluster = "default"
+	DefaultCapture = Duration(5 * time.Second)
+)
 
 // CommandLine is the name of the file in a configuration from [FromFlags].
 const CommandLine = "command line"
@@ -41,21 +53,26 @@ var flagNames = []struct{ key, flag string }{
 	{".tls.ca", "--ca"}, {".tls.cert", "--cert"}, {".tls.key", "--key"}, {".tls.server_name", "--server-name"},
 	{".username", "--username"}, {".password_file", "--password-file"},
 	{".recipients", "--recipient"}, {".identity_file", "--identity-file"}, {"spool_dir", "--spool-dir"},
-	{"stores", "--store"},
+	{"stores", "--store"}, {".schedules", "--schedule"}, {".retention", "--keep"},
 }
 
 // FromFlags builds a configuration without a file: one cluster and its stores, named main, store2, store3 and so on.
 // Its problems name flags.
 func FromFlags(f Flags) (*Config, error) {
 	if f.Cluster == "" {
-		f.Cluster = "default"
+		f.Cluster = DefaultCluster
 	}
 	stores, names, problems := f.storeNodes()
 	if problems != nil {
 		return nil, problems
 	}
+	retention, problems := f.retentionNode()
+	if problems != nil {
+		return nil, problems
+	}
+
 	clusters, root := mapping(), mapping()
-	set(clusters, f.Cluster, f.clusterNode(names))
+	set(clusters, f.Cluster, f.clusterNode(names, retention))
 	set(root, "clusters", clusters)
 	set(root, "stores", stores)
 	set(root, "spool_dir", text(f.spoolDir()))
@@ -70,6 +87,7 @@ func FromFlags(f Flags) (*Config, error) {
 	c, err := decode(r, root)
 	if err == nil {
 		c.Clusters[f.Cluster].StatefulSet = f.StatefulSet
+		c.Clusters[f.Cluster].flagStore = c.Stores["main"].place()
 		return c, nil
 	}
 	problems, _ = errors.AsType[Problems](err)
@@ -102,7 +120,7 @@ func (f Flags) storeNodes() (stores, names *yaml.Node, problems Problems) {
 }
 
 // clusterNode returns the settings of the cluster. stores is the list of its stores.
-func (f Flags) clusterNode(stores *yaml.Node) *yaml.Node {
+func (f Flags) clusterNode(stores, retention *yaml.Node) *yaml.Node {
 	tls := mapping()
 	set(tls, "ca", text(string(f.TLS.CA)))
 	set(tls, "cert", text(string(f.TLS.Cert)))
@@ -118,7 +136,46 @@ func (f Flags) clusterNode(stores *yaml.Node) *yaml.Node {
 	set(cluster, "path", text(f.Path))
 	set(cluster, "recipients", textList(f.Recipients))
 	set(cluster, "identity_file", text(f.IdentityFile))
+	set(cluster, "retention", retention)
+
+	if len(f.Schedules) > 0 {
+		schedules := mapping()
+		set(schedules, "snapshot", textList(f.Schedules))
+		set(cluster, "schedules", schedules)
+		set(cluster, "capture", text(DefaultCapture.String()))
+	}
 	return cluster
+}
+
+// retentionNode returns the rules of Keep. The decoder checks their names and values.
+func (f Flags) retentionNode() (*yaml.Node, Problems) {
+	retention := mapping()
+	for _, rule := range f.Keep {
+		name, value, _ := strings.Cut(strings.TrimSpace(rule), "=")
+		if name == "" || value == "" {
+			return nil, Problems{{File: CommandLine, Key: "--keep", What: quote(rule) + " is no rule",
+				Advice: "write rules such as hourly=48,daily=14, or last=10, or within=30d"}}
+		}
+
+		node := text(value)
+		if _, err := strconv.Atoi(value); err == nil {
+			node.Tag = "!!int"
+		}
+		set(retention, name, node)
+	}
+	return retention, nil
+}
+
+// IsName reports whether a cluster can have a text as its name.
+func IsName(text string) bool { return nameForm.MatchString(text) }
+
+// QueueName distinguishes the cluster's captured changes from others in one spool. Clusters that flags describe can
+// have the same name, so the place of their backups counts instead.
+func (c *Cluster) QueueName() string {
+	if c.flagStore == "" {
+		return c.Name
+	}
+	return fmt.Sprintf("flags-%.8x", sha256.Sum256([]byte(c.flagStore+"\n"+c.Path)))
 }
 
 // spoolDir returns the spool directory. The default for users other than root is in their cache directory; "" means the
@@ -146,6 +203,9 @@ func nameFlags(problems Problems, cluster string) {
 				problems[i].Key = f.flag
 				break
 			}
+		}
+		if rule, isRule := strings.CutPrefix(key, ".retention."); isRule {
+			problems[i].Key += " " + rule
 		}
 	}
 }

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -24,14 +25,19 @@ func SearchPath() []string { return []string{"requorum.yaml", "/etc/requorum/req
 
 // ErrNoFile means that no configuration file was named or found.
 var ErrNoFile = errors.New("no configuration file: neither ./requorum.yaml nor /etc/requorum/requorum.yaml is there; " +
-	"name one with -c")
+	"write one with requorum init, or name one with -c")
 
-// Find returns the configuration file to read: the one that was named, else the first of [SearchPath] that is there,
-// else [ErrNoFile]. It also returns a file that cannot be opened, so that reading it returns the reason.
+// FileVariable is the environment variable that names the configuration file.
+const FileVariable = "REQUORUM_CONFIG"
+
+// Find returns the configuration file to read: the one that was named, else that of [FileVariable], else the first of
+// [SearchPath] that is there, else [ErrNoFile]. It also returns a file that cannot be opened, so that reading it
+// returns the reason.
 func Find(named string) (string, error) {
-	if named != "" {
-		return named, nil
+	if file := cmp.Or(named, os.Getenv(FileVariable)); file != "" {
+		return file, nil
 	}
+
 	for _, f := range SearchPath() {
 		if _, err := os.Stat(f); !errors.Is(err, fs.ErrNotExist) {
 			return f, nil

@@ -33,7 +33,7 @@ func (c clusterWork) capture(ctx context.Context, service daemon.CaptureHooks) {
 	capture.Run(ctx, capture.Options{
 		Interval: interval, Repository: c.Repository, Log: log,
 		Backup: service.Backup, Tried: service.Tried, StoreIsBack: service.StoreIsBack,
-		Queue: changes.QueueIn(c.Spool.Dir, name), Listed: c.listed,
+		Queue: changes.QueueIn(c.Spool.Dir, c.Config.QueueName()), Listed: c.listed,
 		Connect: func() (*cluster.Client, error) { return c.Check.Connect(nil) },
 		WentBack: func(ctx context.Context, client *cluster.Client, fall catalog.Seen) error {
 			statuses, err := client.Status(ctx)
@@ -107,7 +107,7 @@ func (s *server) deliverRegularly(ctx context.Context) {
 	for clock.Sleep(ctx, sweepEvery) == nil {
 		for _, c := range *s.opened.Load() {
 			log := s.Log.With("cluster", c.Config.Name)
-			err := capture.Deliver(ctx, c.Repository.Changes(), changes.QueueIn(c.Spool.Dir, c.Config.Name), log)
+			err := capture.Deliver(ctx, c.Repository.Changes(), changes.QueueIn(c.Spool.Dir, c.Config.QueueName()), log)
 			if err != nil && ctx.Err() == nil {
 				log.Warn("captured changes wait for a store", "error", err)
 			}

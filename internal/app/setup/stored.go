@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/app/config"
@@ -108,34 +108,55 @@ func usesStore(cfg *config.Config, st *config.Store, path string) bool {
 	})
 }
 
-// StoredPaths returns the paths of all clusters in the stores of a cluster.
-func StoredPaths(ctx context.Context, cfg *config.Config, cl *config.Cluster) []string {
-	var names []string
+// StoredPaths returns the paths of all clusters in the stores of a cluster. With an error, there can be more.
+func StoredPaths(ctx context.Context, cfg *config.Config, cl *config.Cluster) (paths []string, unlisted error) {
 	for _, name := range cl.Stores {
-		if s, err := cfg.Stores[name].OpenRetrying(ctx); err == nil {
-			names = append(names, pathsIn(ctx, s)...)
+		s, err := cfg.Stores[name].OpenRetrying(ctx)
+		if err != nil {
+			unlisted = errors.Join(unlisted, err)
+			continue
 		}
+		found, err := pathsIn(ctx, s)
+		paths, unlisted = append(paths, found...), errors.Join(unlisted, err)
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+
+	slices.Sort(paths)
+	return slices.Compact(paths), unlisted
 }
 
-// pathsIn returns the paths of all clusters in a store. It finds them by their lines, which come early in a listing.
-func pathsIn(ctx context.Context, s storage.Store) []string {
-	var names []string
+// earlyObject matches the objects of a cluster that come first in a listing. Its group is the cluster's path.
+var earlyObject = regexp.MustCompile(`^(.+?)/(?:changes/[^/]+/\d+-\d+-|drills/\d{8}T|lines/)`)
+
+// Limits of the search in a store, which can be a large bucket of other programs.
+const (
+	maxPaths   = 1000
+	maxForeign = 1000 // objects in a row
+)
+
+// pathsIn returns the paths of all clusters in a store.
+func pathsIn(ctx context.Context, s storage.Store) (paths []string, _ error) {
 	after := ""
-	for range 1000 {
-		path, found, skipped := "", false, 0
-		for o, err := range s.List(ctx, "", after) {
-			path, _, found = strings.Cut(o.Key, "/lines/")
-			if skipped++; err != nil || found || skipped > 1000 {
-				break
-			}
+	for range maxPaths {
+		path, err := findNextPath(ctx, s, after)
+		if path == "" {
+			return paths, err
 		}
-		if !found {
-			break
-		}
-		names, after = append(names, path), path+"0" // beyond what else it has: 0 follows /
+		paths, after = append(paths, path), path+"0" // beyond what else it has: 0 follows /
 	}
-	return names
+	return paths, nil
+}
+
+// findNextPath returns the path of the first cluster after a key, or "".
+func findNextPath(ctx context.Context, s storage.Store, after string) (string, error) {
+	foreign := 0
+	for o, err := range s.List(ctx, "", after) {
+		if err != nil || foreign == maxForeign {
+			return "", err
+		}
+		if found := earlyObject.FindStringSubmatch(o.Key); found != nil {
+			return found[1], nil
+		}
+		foreign++
+	}
+	return "", nil
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/keydiff"
 	"github.com/requorum/requorum/internal/history/state"
-	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/internal/upkeep/safetycopy"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -151,10 +150,4 @@ func findUntouched(ctx context.Context, f *state.Finder, s *state.Source, differ
 		delete(untouched, d.Key())
 	}
 	return untouched, nil
-}
-
-// UndoCommand returns the command line for a shell that undoes a run. program calls requorum with the configuration.
-// flags are the flags of the run that the undo needs again, as NAME=VALUE or NAME.
-func UndoCommand(program, name, id string, flags []string) string {
-	return program + " " + safetext.Command(append([]string{"restore-keys", name, "--undo", id}, flags...)...)
 }

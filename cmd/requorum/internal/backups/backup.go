@@ -18,7 +18,7 @@ import (
 )
 
 func NewBackupCommand(env *wiring.Env) *cobra.Command {
-	var from wiring.SourceFlags
+	from := wiring.SourceFlags{IsWriter: true}
 	var f wiring.TakeFlags
 	var dryRun bool
 	cmd := &cobra.Command{
@@ -38,6 +38,7 @@ snapshot. It is refused if it is of another cluster, or not newer than the newes
 			case isFile && (f.Prove || dryRun):
 				return cli.Usage("--from-file takes neither --prove nor --plan; import --plan checks a file")
 			}
+			from.NeedsNoEtcd = f.File != ""
 			return runBackup(cmd.Context(), env, from, strings.Join(args, ""), f, dryRun)
 		},
 	}

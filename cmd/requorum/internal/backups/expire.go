@@ -30,8 +30,9 @@ type expireFlags struct {
 func NewExpireCommand(env *wiring.Env) *cobra.Command {
 	var f expireFlags
 	cmd := &cobra.Command{
-		Use:   "expire [CLUSTER]",
-		Short: "Delete old backups, as the retention asks",
+		Use:        "expire [CLUSTER]",
+		SuggestFor: []string{"prune", "forget", "gc"},
+		Short:      "Delete old backups, as the retention asks",
 		Long: `Marks the backups that the cluster's retention does not keep, and deletes those that were marked
 retention.delete_after ago, in each store by itself. "requorum list" shows the date, and "requorum keep"
 keeps a backup. It also removes incomplete uploads. If a store cannot be listed, it deletes nothing.

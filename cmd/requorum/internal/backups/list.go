@@ -34,9 +34,6 @@ date of its deletion; "requorum keep" keeps it. --ranges lists which revisions -
 			if err != nil {
 				return err
 			}
-			if from.Given() && len(args) == 0 && from.Path == "" {
-				targets = targets[0].All(cmd.Context())
-			}
 			if ranges {
 				return listRanges(cmd.Context(), env.App, targets)
 			}

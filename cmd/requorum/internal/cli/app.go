@@ -4,6 +4,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"io"
 	"log/slog"
 	"os"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
@@ -40,6 +42,12 @@ type App struct {
 	Named      string       // the cluster that the command line names; can be empty
 	IsRemedy   bool         // repair runs this command, and says itself what is left to do
 
+	// ListStored returns the clusters in the stores that the flags of a command name.
+	ListStored func(*cobra.Command) ([]string, error)
+
+	root      *cobra.Command
+	inherited map[string][]advice.Flag // by the verb of a suggested command; nil before UseFlags
+
 	// Reporter shows the stages of long work, as bars on a terminal and as lines elsewhere. Err writes through it, so
 	// that no text gets into the bars. It is nil with -q, and shows nothing then.
 	Reporter *progress.Reporter
@@ -54,6 +62,7 @@ func New(args []string, std Streams) *App {
 
 // Attach gives the root command the global flags, and checks the command line before any command runs.
 func (a *App) Attach(root *cobra.Command) {
+	a.root = root
 	a.addGlobalFlags(root)
 	root.SetFlagErrorFunc(a.flagError)
 	root.PersistentPreRunE = a.begin
@@ -68,10 +77,14 @@ func (a *App) begin(cmd *cobra.Command, args []string) error {
 	if err := cmp.Or(rejectMissingValue(cmd, MarkBarePrefix(cmd.Root(), a.Args)), rejectBlank(cmd, args)); err != nil {
 		return err
 	}
+	a.readVariables(cmd)
 	a.Flags, a.Named = cmd.Flags(), namedCluster(cmd)
 	a.startReporter()
 	return a.rejectClusterAsPrefix(cmd, args)
 }
+
+// Context returns the context of the running command.
+func (a *App) Context() context.Context { return a.root.Context() }
 
 // JSON reports whether the result is printed as JSON.
 func (a *App) JSON() bool { return a.Output == "json" }

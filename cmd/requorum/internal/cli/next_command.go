@@ -38,6 +38,7 @@ func (a *App) offerAfter(err error) *advice.Offer {
 		choices = []advice.Choice{advice.Run("check").Noting("shows the state of the cluster")}
 	}
 	return advice.Of(choices...).Map(func(c advice.Command) advice.Command {
+		c = a.WithSource(c)
 		c.Line = a.Spell(c)
 		return c
 	})
@@ -127,7 +128,7 @@ func (a *App) Spell(c advice.Command) string {
 	if len(c.Args) == 0 && !c.IsGlobal {
 		c.Args = a.meantCluster()
 	}
-	return c.String()
+	return a.WithSource(c).String()
 }
 
 // meantCluster returns the cluster of this call, or else the only configured one, or nothing.

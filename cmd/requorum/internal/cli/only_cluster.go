@@ -6,29 +6,42 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // notAName matches arguments that cannot be meant as the name of a cluster: keys with a slash, times, revisions, and
 // whole ids of backups and drills.
 var notAName = regexp.MustCompile(`[/: @]|^(latest|\d+|[bd][0-9a-z]{11})$`)
 
-// ImplyCluster lets the caller of a command leave out its first argument, CLUSTER, if only one is configured.
+// ImplyCluster lets the caller of a command leave out its first argument, CLUSTER, if only one is configured. Beside
+// --store, the command gets an empty name, and gives that a meaning itself.
 func (a *App) ImplyCluster(cmd *cobra.Command) {
 	validate, run := cmd.Args, cmd.RunE
 	var implied []string
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		err := validate(cmd, args)
-		if err == nil && (len(args) == 0 || !notAName.MatchString(args[0])) {
+		isByFlags := a.isByFlags(cmd)
+		mayBeNamed := len(args) > 0 && !notAName.MatchString(args[0])
+		if mayBeNamed && validate(cmd, args) == nil {
 			return nil // a mistyped name must not become a key, or the id of a backup
 		}
-		if cmd.Flags().Changed("store") || cmd.Flags().Changed("endpoints") { // the configuration does not count
-			return err
+
+		var names []string
+		if !isByFlags || slices.ContainsFunc(args, config.IsName) { // else the stores need not be asked
+			var err error
+			if names, err = a.ClusterNames(cmd); err != nil {
+				return err
+			}
 		}
-		name := a.onlyCluster()
-		if name == "" || slices.Contains(args, name) {
-			return err
+
+		switch {
+		case slices.ContainsFunc(names, func(name string) bool { return slices.Contains(args, name) }):
+		case isByFlags:
+			implied = []string{""}
+		case len(names) == 1:
+			implied = names
 		}
-		implied = []string{name}
 		return validate(cmd, slices.Concat(implied, args))
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -37,6 +50,22 @@ func (a *App) ImplyCluster(cmd *cobra.Command) {
 		}
 		return run(cmd, slices.Concat(implied, args))
 	}
+}
+
+// ClusterNames returns the clusters of the configuration, or those in the stores that replace it.
+func (a *App) ClusterNames(cmd *cobra.Command) ([]string, error) {
+	if a.isByFlags(cmd) {
+		return a.ListStored(cmd)
+	}
+	return slices.Sorted(maps.Keys(a.ReadableConfig().Clusters)), nil
+}
+
+// RepeatWithCluster returns the choice to repeat the present call with a cluster as its first argument.
+func (a *App) RepeatWithCluster(cmd *cobra.Command, name string) advice.Choice {
+	a.Flags = cmd.Flags() // arguments are checked before begin
+	named := a.call
+	named.Args = slices.Insert(slices.Clone(a.Args), slices.Index(a.Args, cmd.CalledAs())+1, name)
+	return advice.Paste(named.Repeat(nil))
 }
 
 // onlyCluster returns the name of the only configured cluster, or "".

@@ -3,24 +3,61 @@ package cli
 import (
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 )
 
-// advised matches the beginning of a command in a message, if the command reads a configuration and names none.
-var advised = regexp.MustCompile("(^|[ \"`(])requorum (backup|check|config check|copy|diff|drills?|expire|export|get|" +
-	`import|keep|lines|list|log|repair|replace-member|restore|rollback|runs|serve|show|verify)\b`)
+var (
+	// advised matches the beginning of a command in a message, if the command reads a configuration and names none. Its
+	// group is the verb.
+	advised = regexp.MustCompile("(?:^|[ \"`(])requorum (backup|check|config check|copy|defrag|diff|drill|" +
+		`drills(?: show| export| verify| quarter)?|expire|export|get|import|keep|kube (?:get|log|diff|undelete)|` +
+		`lines(?: accept| withdraw)?|list|log|repair|replace-member|restore(?:-keys|-files)?|rollback|` +
+		`runs(?: acknowledge| prune)?|serve|show|verify)\b`)
+	// namesStore matches the rest of a command that needs no configuration.
+	namesStore = regexp.MustCompile(`^(?:'[^'\n]*'|[^;\n])*? --store[ =]`)
+)
 
-// finishText prepares a message for a person: its commands get the -c of this call, and its lines fit the screen.
+// CompleteCommands gives the commands in a message the -c of this call, or the flags that replace it.
+func (a *App) CompleteCommands(text string) string {
+	hasNothingToAdd := a.ConfigFile == "" && a.inherited == nil
+	isSynopsis := strings.Contains(text, " [flags]")
+	if hasNothingToAdd || isSynopsis {
+		return text
+	}
+
+	next := len(text) // where the following command begins
+	for _, at := range slices.Backward(advised.FindAllStringSubmatchIndex(text, -1)) {
+		start, verb, end := at[2]-len("requorum "), text[at[2]:at[3]], at[3]
+		if !namesStore.MatchString(text[end:next]) {
+			text = text[:start] + a.beginCommand(verb) + text[end:]
+		}
+		next = start
+	}
+	return text
+}
+
+// beginCommand returns a suggested command up to its arguments.
+func (a *App) beginCommand(verb string) string {
+	switch {
+	case a.ConfigFile != "":
+		return a.CommandPrefix() + verb
+	case verb == "serve": // messages mean the service, whose flags this call does not know
+		return "requorum serve"
+	}
+	return a.WithSource(advice.RunGlobal(verb).Command).String()
+}
+
+// finishText prepares a message for a person: its commands are complete, and its lines fit the screen.
 func (a *App) finishText(text string) string {
 	if !a.IsDetailed() {
 		text = a.shortenCauses(text)
 	}
-	if a.ConfigFile != "" && !strings.Contains(text, " [flags]") { // a synopsis is no advice
-		text = advised.ReplaceAllString(text, "${1}"+strings.ReplaceAll(a.CommandPrefix(), "$", "$$")+"${2}")
-	}
+	text = a.CompleteCommands(text)
 	if a.IsDetailed() {
 		return text
 	}

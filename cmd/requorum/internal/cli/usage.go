@@ -1,12 +1,16 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // usageError is a mistake on the command line. Its exit code is 2.
@@ -21,6 +25,8 @@ func Usage(format string, args ...any) error { return usageError{fmt.Sprintf(for
 func (a *App) ExactArgs(names ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
+		case len(args) < len(names) && names[0] == "CLUSTER" && lacksCluster(args):
+			return a.MissingArgument(cmd, "CLUSTER")
 		case len(args) < len(names):
 			return a.MissingArgument(cmd, names[len(args)])
 		case len(args) > len(names):
@@ -30,6 +36,9 @@ func (a *App) ExactArgs(names ...string) cobra.PositionalArgs {
 	}
 }
 
+// lacksCluster reports whether the first argument cannot be the name of a cluster.
+func lacksCluster(args []string) bool { return len(args) > 0 && notAName.MatchString(args[0]) }
+
 // ClusterAndOptional accepts a CLUSTER, and at most one further argument.
 func (a *App) ClusterAndOptional(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
@@ -38,15 +47,35 @@ func (a *App) ClusterAndOptional(cmd *cobra.Command, args []string) error {
 	return MaxArgs(2)(cmd, args)
 }
 
-// MissingArgument returns the error about a missing argument. For a CLUSTER, it names those in the configuration.
+// MissingArgument returns the error about a missing argument. For a CLUSTER, it names those that exist, and offers the
+// whole command if there is only one.
 func (a *App) MissingArgument(cmd *cobra.Command, argument string) error {
 	text := argument + " is missing: " + cmd.UseLine()
-	if argument == "CLUSTER" {
-		if names := slices.Sorted(maps.Keys(a.ReadableConfig().Clusters)); len(names) > 0 {
-			text += "; CLUSTER is " + JoinOr(names)
-		}
+	if argument != "CLUSTER" {
+		return Usage("%s", text)
 	}
-	return Usage("%s", text)
+
+	names, _ := a.ClusterNames(cmd) // the corrected command reports a store that fails
+	if len(names) == 0 {
+		if _, err := config.Find(a.ConfigFile); err != nil && !a.isByFlags(cmd) {
+			return Usage("%s; %v", text, SuggestStore(cmd.Flags(), err))
+		}
+		return Usage("%s", text)
+	}
+
+	err := Usage("%s; CLUSTER is %s", text, JoinOr(names))
+	if len(names) > 1 {
+		return err
+	}
+	return &advice.Error{Err: err, Offer: advice.Of(a.RepeatWithCluster(cmd, names[0]))}
+}
+
+// SuggestStore adds --store to the error that there is no configuration, if it is among the flags.
+func SuggestStore(flags *pflag.FlagSet, err error) error {
+	if !errors.Is(err, config.ErrNoFile) || flags == nil || flags.Lookup("store") == nil {
+		return err
+	}
+	return fmt.Errorf("%w, or give --store", err)
 }
 
 // MaxArgs is like cobra.MaximumNArgs, but its error shows the usage.
@@ -66,21 +95,29 @@ func GroupCommand(cmd *cobra.Command) {
 		if len(args) == 0 {
 			return nil
 		}
-		advice := "see " + cmd.CommandPath() + " --help"
-		var meant []string
-		for _, c := range cmd.Commands() {
-			if slices.Contains(c.SuggestFor, strings.ToLower(args[0])) {
-				meant = append(meant, c.Name())
-			}
-		}
+		hint := "see " + cmd.CommandPath() + " --help"
+		meant := findSynonyms(cmd, strings.ToLower(args[0]))
 		if len(meant) == 0 { // a word with the same meaning counts more than one with similar letters
 			meant = cmd.SuggestionsFor(args[0])
 		}
 		if len(meant) > 0 {
-			advice = "did you mean " + JoinOr(meant) + "?"
+			hint = "did you mean " + JoinOr(meant) + "?"
 		}
-		return Usage("unknown command %q for %s; %s", args[0], cmd.CommandPath(), advice)
+		return Usage("unknown command %q for %s; %s", args[0], cmd.CommandPath(), hint)
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	cmd.SuggestionsMinimumDistance = 2
+}
+
+// findSynonyms returns the commands below cmd that other programs call by this word.
+func findSynonyms(cmd *cobra.Command, word string) (names []string) {
+	for _, c := range cmd.Commands() {
+		if slices.Contains(c.SuggestFor, word) {
+			names = append(names, c.Name())
+		}
+		for _, sub := range findSynonyms(c, word) {
+			names = append(names, c.Name()+" "+sub)
+		}
+	}
+	return names
 }

@@ -36,8 +36,9 @@ func newKubeUndeleteCommand(env *wiring.Env) *cobra.Command {
 	var k kubeCall
 	var f undeleteFlags
 	cmd := &cobra.Command{
-		Use:   "undelete CLUSTER KIND/NAME",
-		Short: "Create a deleted object again, with all that was deleted with it",
+		Use:        "undelete CLUSTER KIND/NAME",
+		SuggestFor: []string{"undelete"},
+		Short:      "Create a deleted object again, with all that was deleted with it",
 		Long: `Finds the last state before the deletion began, shows the plan, asks, creates the objects through the API
 server of your kubeconfig, and waits until the workloads are ready. release/NAME undoes helm uninstall.
 Objects that exist stay as they are. --overwrite puts changed ones back: it shows the difference, saves
@@ -143,14 +144,8 @@ func (k *kubeCall) accessFlags() (flags []advice.Flag) {
 	kept := []string{"store", "path", "identity-file", "signer", "allow-unsigned", "spool-dir", "allow-tmpfs-spool",
 		"etcd-prefix", "encryption-config", "kubeconfig", "context", "other-cluster", "timeout", "yes"}
 	k.Flags.Visit(func(f *pflag.Flag) {
-		switch list, isList := f.Value.(pflag.SliceValue); {
-		case !slices.Contains(kept, f.Name):
-		case isList:
-			flags = append(flags, advice.Each("--"+f.Name, list.GetSlice()...)...)
-		case f.Value.Type() != "bool":
-			flags = append(flags, advice.Flag{Name: "--" + f.Name, Value: f.Value.String()})
-		case f.Value.String() == "true":
-			flags = append(flags, advice.Switch("--"+f.Name))
+		if slices.Contains(kept, f.Name) {
+			flags = append(flags, cli.FlagsOf("--"+f.Name, f)...)
 		}
 	})
 	return flags

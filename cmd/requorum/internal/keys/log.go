@@ -3,6 +3,7 @@ package keys
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -16,7 +17,9 @@ import (
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/keydiff"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // LogFlags are the flags of log.
@@ -61,7 +64,12 @@ etcd stores no times: a change happened between the two times that are shown.
 			if err != nil {
 				return err
 			}
-			return RunLog(cmd.Context(), env, f, name, keys)
+
+			err = RunLog(cmd.Context(), env, f, name, keys)
+			if err != nil && len(args) == 1 && name != "" {
+				return offerAsKey(env.App, cmd, name, err)
+			}
+			return err
 		},
 	}
 	flags := cmd.Flags()
@@ -74,6 +82,19 @@ etcd stores no times: a change happened between the two times that are shown.
 	f.from.AddIdentity(cmd)
 	f.from.AddSpool(cmd)
 	return cmd
+}
+
+// offerAsKey adds the command in which the only argument is a key to an error, if the only cluster has another name.
+func offerAsKey(a *cli.App, cmd *cobra.Command, arg string, err error) error {
+	if cli.ExitCode(err, 0) != cli.ExitUsage && !errors.Is(err, catalog.ErrNothingToRestore) {
+		return err
+	}
+
+	names, _ := a.ClusterNames(cmd) // without them, the error stays as it is
+	if len(names) != 1 || names[0] == arg {
+		return err
+	}
+	return &advice.Error{Err: err, Offer: advice.Of(a.RepeatWithCluster(cmd, names[0]).OnlyIf(arg + " is a key"))}
 }
 
 // changedKeys returns the cluster and the keys that the arguments name. "--prefix KEY" can also come before CLUSTER.

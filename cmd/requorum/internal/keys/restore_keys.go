@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -31,15 +30,16 @@ type RestoreKeysFlags struct {
 	Prefixes, keys   []string
 	At, undo         string
 	all, dryRun, Yes bool
-	again            []string // the given flags that an undo needs, too
+	again            []advice.Flag // the given flags that an undo needs, too
 }
 
 func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 	var f RestoreKeysFlags
 	var isPrefix bool
 	cmd := &cobra.Command{
-		Use:   "restore-keys CLUSTER [KEY]",
-		Short: "Put deleted keys back into the running cluster",
+		Use:        "restore-keys CLUSTER [KEY]",
+		SuggestFor: []string{"undelete"},
+		Short:      "Put deleted keys back into the running cluster",
 		Long: `Compares keys of a past state with the running cluster, shows what it would write, asks, and writes. It
 creates missing keys; --overwrite also resets changed ones. A key that somebody changes meanwhile stays as
 it is. After an interruption, the same command continues. Keys with a lease stay as they are, and so do
@@ -48,7 +48,11 @@ one of --at (exit code 3). The keys are saved first, for 30 days. The last line 
 the writes.`,
 		Example: `  requorum restore-keys dcs /app/ --prefix --at "2h ago"`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if isPrefix || len(args) > 1 && len(f.Prefixes)+len(f.keys) == 0 && f.undo == "" {
+			flagsNameKeys := len(f.Prefixes)+len(f.keys) > 0 || f.undo != ""
+			if len(args) == 1 && !flagsNameKeys && !f.all && isNoCluster(env.App, cmd, args[0]) {
+				return env.MissingArgument(cmd, "CLUSTER")
+			}
+			if isPrefix || (len(args) > 1 && !flagsNameKeys) {
 				return env.ExactArgs("CLUSTER", "KEY")(cmd, args)
 			}
 			return env.ExactArgs("CLUSTER")(cmd, args)
@@ -60,9 +64,7 @@ the writes.`,
 				f.keys = append(f.keys, args[1:]...)
 			}
 			for _, name := range []string{"identity-file", "spool-dir", "allow-tmpfs-spool", "yes"} {
-				if flag := cmd.Flag(name); flag.Changed {
-					f.again = append(f.again, strings.TrimSuffix("--"+name+"="+flag.Value.String(), "=true"))
-				}
+				f.again = append(f.again, cli.FlagsOf("--"+name, cmd.Flag(name))...)
 			}
 			return RunRestoreKeys(cmd.Context(), env, f, args[0])
 		},
@@ -80,9 +82,14 @@ the writes.`,
 	flags.BoolVar(&f.IgnoreQuota, "ignore-quota", false, "write the keys although etcd can reach its quota")
 	cli.AddPlan(cmd, &f.dryRun, "only show what would be written")
 	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask")
-	f.from.AddIdentity(cmd)
-	f.from.AddSpool(cmd)
+	f.from.AddCluster(cmd)
 	return cmd
+}
+
+// isNoCluster reports whether there are clusters, and an argument is not the name of one.
+func isNoCluster(a *cli.App, cmd *cobra.Command, arg string) bool {
+	names, _ := a.ClusterNames(cmd) // the command reports a store that fails
+	return len(names) > 0 && !slices.Contains(names, arg)
 }
 
 // RunRestoreKeys puts keys back into the running cluster name.
@@ -106,7 +113,7 @@ func RunRestoreKeys(ctx context.Context, env *wiring.Env, f RestoreKeysFlags, na
 		return err
 	}
 	if t.Cluster.CannotSign() { // so the saved keys have no signature
-		f.again = append(f.again, trust.Flag)
+		f.again = append(f.again, advice.Switch(trust.Flag))
 	}
 	client, err := t.Dial()
 	if err != nil {
@@ -172,7 +179,8 @@ func printOutcome(t *wiring.Target, f RestoreKeysFlags, point state.Point, steps
 	done restorekeys.Outcome, err error) error {
 	head := wiring.PointJSON(point)
 	if done.Saved != "" {
-		undo := restorekeys.UndoCommand(t.Command(), t.Cluster.Name, done.Saved, f.again)
+		undo := t.Spell(advice.Command{Program: t.Command(), Verb: "restore-keys", Args: []string{t.Cluster.Name},
+			Flags: append(advice.Each("--undo", done.Saved), f.again...)})
 		head["saved"], head["undo"] = done.Saved, undo
 		if err != nil && !errors.Is(err, cli.ErrReported) {
 			err = fmt.Errorf("%w\nto undo what was written:\n%s", err, undo)

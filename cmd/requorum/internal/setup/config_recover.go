@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/sys/disk"
@@ -39,7 +40,12 @@ configuration, root writes that of the service: it gets a copy of the key, and w
 for backups, such as a webhook, is switched off.`,
 		Args: env.ExactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if service := setup.DefaultFile(); !cmd.Flags().Changed("file") && setup.ServiceFor(service) != nil {
+			named, service := os.Getenv(config.FileVariable), setup.DefaultFile()
+			switch {
+			case cmd.Flags().Changed("file"):
+			case named != "":
+				to = named
+			case setup.ServiceFor(service) != nil:
 				if _, err := os.Lstat(service); err != nil {
 					to = service
 				} else {

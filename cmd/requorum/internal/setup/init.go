@@ -97,7 +97,7 @@ type initialized struct {
 }
 
 func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) error {
-	env.ConfigFile = cmp.Or(env.ConfigFile, setup.DefaultFile())
+	env.ConfigFile = cmp.Or(env.ConfigFile, os.Getenv(config.FileVariable), setup.DefaultFile())
 	if f.dailyCheck && setup.ServiceFor(env.ConfigFile) == nil {
 		return cli.Usage("--daily-check needs root, the package, and its configuration /etc/requorum/requorum.yaml")
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/requorum/requorum/internal/upkeep/safetycopy"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/ssh"
-	"github.com/requorum/requorum/storage"
 )
 
 // An Env is what a command works with before it knows its cluster: the app, the configuration, and the connections to
@@ -50,6 +49,7 @@ type Build struct {
 
 // NewEnv returns an Env without connections. The caller ends later ones with DisconnectHosts.
 func NewEnv(a *cli.App, b Build) *Env {
+	a.ListStored = listStored
 	return &Env{App: a, Build: b, diskWarnings: &sync.Map{}, tunnels: &tunnels{}}
 }
 
@@ -71,7 +71,7 @@ func (env *Env) LoadWhole() (*config.Config, error) { return env.loadBy(config.L
 func (env *Env) loadBy(read func(string, func(string) (string, bool)) (*config.Config, error)) (*config.Config, error) {
 	path, err := config.Find(env.ConfigFile)
 	if err != nil {
-		return nil, err
+		return nil, cli.SuggestStore(env.Flags, err)
 	}
 	cfg, err := read(path, os.LookupEnv)
 	if err != nil {
@@ -109,24 +109,6 @@ func (env *Env) TargetIn(cfg *config.Config, name string) (*Target, error) {
 		return nil, cli.Usage("%v", err)
 	}
 	return (&Target{Env: env, Config: cfg, Cluster: cl}).WithPods(), nil
-}
-
-// Targets are the named cluster, or all of them.
-func (env *Env) Targets(from *SourceFlags, args []string) ([]*Target, error) {
-	if from.Given() || len(args) == 1 {
-		t, err := env.TargetOr(from, strings.Join(args, ""))
-		return []*Target{t}, err
-	}
-	cfg, err := env.Load()
-	if err != nil {
-		return nil, from.suggestFlags(err)
-	}
-	var all []*Target
-	stores := make(map[string]storage.Store)
-	for _, cl := range cfg.Sorted() {
-		all = append(all, &Target{Env: env, Config: cfg, Cluster: cl, Stores: stores})
-	}
-	return all, nil
 }
 
 // AddAllowUnsigned adds the flag to the commands that write a stored state somewhere.

@@ -4,10 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -22,14 +28,15 @@ func (t *Target) AddOtherClusters(ctx context.Context, err error) error {
 }
 
 // AdviseOtherClusters returns which clusters have backups in the stores that flags name. It returns "" if this cluster
-// has backups there, or if a configuration names the stores.
+// may have backups there, or if a configuration names the stores.
 func (t *Target) AdviseOtherClusters(ctx context.Context) string {
-	if t.urls == nil {
+	if !t.IsByFlags() {
 		return ""
 	}
-	names, where := setup.StoredPaths(ctx, t.Config, t.Cluster), strings.Join(t.urls, ", ")
+	names, unlisted := setup.StoredPaths(ctx, t.Config, t.Cluster)
+	where := strings.Join(t.urls, ", ")
 	switch {
-	case slices.Contains(names, t.Cluster.Path):
+	case unlisted != nil, slices.Contains(names, t.Cluster.Path):
 		return ""
 	case len(names) == 0:
 		return "there is no backup of any cluster in " + where + ": check the URL"
@@ -37,16 +44,73 @@ func (t *Target) AdviseOtherClusters(ctx context.Context) string {
 	return fmt.Sprintf("%s has backups of %s: use this name, or --path", where, strings.Join(names, ", "))
 }
 
-// All returns the clusters with backups in the stores of t, each by its path, or else t itself.
-func (t *Target) All(ctx context.Context) []*Target {
+// storedTargets returns the clusters with backups in the stores, each by its path, or else the cluster default.
+func (env *Env) storedTargets(ctx context.Context, f *SourceFlags) ([]*Target, error) {
+	t, err := env.TargetOr(f, config.DefaultCluster)
+	if err != nil {
+		return nil, err
+	}
+	paths, _ := setup.StoredPaths(ctx, t.Config, t.Cluster) // the command reports a store that fails
+	if len(paths) == 0 {
+		return []*Target{t}, nil
+	}
+
 	var all []*Target
-	for _, path := range setup.StoredPaths(ctx, t.Config, t.Cluster) {
+	for _, path := range paths {
 		cl := *t.Cluster
 		cl.Name, cl.Path = path, path
-		all = append(all, &Target{Env: t.Env, Config: t.Config, Cluster: &cl, urls: t.urls})
+		all = append(all, &Target{Env: env, Config: t.Config, Cluster: &cl, urls: t.urls})
 	}
-	if all == nil {
-		return []*Target{t}
+	return all, nil
+}
+
+// adoptOnlyCluster returns the cluster that a reader means without a name: default if the stores have that cluster or
+// are empty, else their only one. If its path cannot be a name, it also sets --path.
+func (env *Env) adoptOnlyCluster(ctx context.Context, f *SourceFlags) (name string, _ error) {
+	paths, err := findPaths(ctx, f.Stores)
+	switch {
+	case err != nil:
+		return "", err
+	case len(paths) == 0, slices.Contains(paths, config.DefaultCluster):
+		return "", nil
+	case len(paths) > 1:
+		return "", cli.Usage("CLUSTER is missing: %s has backups of %s: use one of these names, or --path",
+			strings.Join(f.Stores, ", "), strings.Join(paths, ", "))
+	case config.IsName(paths[0]):
+		return paths[0], nil
 	}
-	return all
+
+	f.Path = paths[0]
+	if last := path.Base(f.Path); config.IsName(last) {
+		name = last
+	}
+	return name, env.Flags.Set("path", f.Path) // for suggested commands
+}
+
+// listStored is [cli.App.ListStored].
+func listStored(cmd *cobra.Command) ([]string, error) {
+	if cmd.Flags().Changed("path") {
+		return []string{config.DefaultCluster}, nil
+	}
+	stores, _ := cmd.Flags().GetStringArray("store") // without any, the next error says so
+	return findPaths(cmd.Context(), stores)
+}
+
+// findPaths returns the paths of the clusters in the stores that answer. Credentials that may list only the path of
+// their own cluster find nothing, and are no error.
+func findPaths(ctx context.Context, stores []string) ([]string, error) {
+	f := SourceFlags{Stores: slices.Clone(stores)}
+	if err := f.CompleteURLs(); err != nil {
+		return nil, err
+	}
+	cfg, err := config.FromFlags(config.Flags{Stores: f.Stores})
+	if err != nil {
+		return nil, err
+	}
+
+	paths, err := setup.StoredPaths(ctx, cfg, cfg.Clusters[config.DefaultCluster])
+	if len(paths) > 0 || errors.Is(err, storage.ErrDenied) {
+		return paths, nil
+	}
+	return nil, err
 }

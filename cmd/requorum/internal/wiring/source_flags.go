@@ -38,8 +38,15 @@ type SourceFlags struct {
 	spoolDir      string
 	tmpfs         bool
 
-	instead  string // the flags of this command that replace a configuration, or ""
-	connects bool   // the command has the flags for a running cluster
+	Schedules, Keep []string // as in [config.Flags]
+
+	// IsWriter means that the command changes the backups. Without a name it works on the cluster default, and never
+	// on another one that it finds in the stores.
+	IsWriter bool
+	// NeedsNoEtcd means that the endpoints have no default.
+	NeedsNoEtcd bool
+
+	keyFlag string // the flag for Key; "" if the command has no flags for a running cluster
 }
 
 // AddStores adds the flags that name stores without a configuration.
@@ -49,13 +56,14 @@ func (f *SourceFlags) AddStores(cmd *cobra.Command) {
 		"without a configuration: where the backups are, a directory or a `URL` such as s3://bucket/prefix?region=…; may "+
 			"be repeated")
 	flags.StringVar(&f.Path, "path", "", "`PATH` in that store (default the cluster's name)")
-	f.instead = "--store"
+	cli.MarkSource(cmd, "store", "path")
 }
 
 // AddIdentity adds the flags for the keys that decrypt backups and check their signatures.
 func (f *SourceFlags) AddIdentity(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.identity, "identity-file", "", "age identity `FILE` to decrypt with")
 	cmd.Flags().StringArrayVar(&f.signers, "signer", nil, "public `KEY` that has signed the backups; may be repeated")
+	cli.MarkSource(cmd, "identity-file", "signer")
 }
 
 // AddSpool adds the flags for the spool directory.
@@ -63,16 +71,37 @@ func (f *SourceFlags) AddSpool(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.spoolDir, "spool-dir", "", "`DIR` for temporary, unencrypted copies of the database")
 	flags.BoolVar(&f.tmpfs, "allow-tmpfs-spool", false, "allow a --spool-dir in memory")
+	cli.MarkSource(cmd, "spool-dir", "allow-tmpfs-spool")
 }
 
-// AddEndpoints adds the flags of a cluster that serves, and those of its stores.
+// AddKeep adds the flag for the retention.
+func (f *SourceFlags) AddKeep(cmd *cobra.Command) {
+	cmd.Flags().StringSliceVar(&f.Keep, "keep", nil,
+		"with --store: the `RULES` of the retention, such as hourly=48,daily=14 (default: keep all backups)")
+	cli.MarkSource(cmd, "keep")
+}
+
+// AddCluster adds the flags of a command that reads the backups and asks the running cluster.
+func (f *SourceFlags) AddCluster(cmd *cobra.Command) {
+	f.AddEndpoints(cmd)
+	f.AddIdentity(cmd)
+	f.AddSpool(cmd)
+}
+
+// AddEndpoints adds the flags of a cluster that serves, and those of its stores. If the command has its own --key
+// already, the key of the certificate is --cert-key.
 func (f *SourceFlags) AddEndpoints(cmd *cobra.Command) {
 	flags := cmd.Flags()
+	f.keyFlag = "key"
+	if flags.Lookup("key") != nil {
+		f.keyFlag = "cert-key"
+	}
+
 	flags.StringSliceVar(&f.Endpoints, "endpoints", nil,
-		"without a configuration: client `URLS` of the members, or HOST:PORT")
+		"with --store: client `URLS` of the members, or HOST:PORT (default "+defaultEndpoint+")")
 	flags.StringVar(&f.CA, "ca", "", "`FILE` of the authority that signed the members' certificates")
 	flags.StringVar(&f.Cert, "cert", "", "client certificate `FILE`")
-	flags.StringVar(&f.Key, "key", "", "`FILE` with the private key of --cert")
+	flags.StringVar(&f.Key, f.keyFlag, "", "`FILE` with the private key of --cert")
 	flags.StringVar(&f.serverName, "server-name", "",
 		"`NAME` that the members' certificates are for, if not the endpoints' own")
 	flags.StringVar(&f.Username, "username", "", "etcd `USER`")
@@ -82,8 +111,19 @@ func (f *SourceFlags) AddEndpoints(cmd *cobra.Command) {
 	flags.StringVar(&f.passwordFile, "password-file", "", "`FILE` with the user's password")
 	flags.StringArrayVar(&f.Recipients, "recipient", nil, "age `RECIPIENT` to encrypt to; may be repeated")
 	f.AddStores(cmd)
-	f.instead, f.connects = "--endpoints and --store", true
+
+	cli.MarkSource(cmd, "endpoints", "ca", "cert", "server-name", "username", "user", "password-file", "recipient")
+	cli.MarkSourceAs(cmd, f.keyFlag, "key")
 }
+
+// defaultEndpoint is that of etcdctl.
+const defaultEndpoint = "127.0.0.1:2379"
+
+// connects reports whether the command has the flags for a running cluster.
+func (f *SourceFlags) connects() bool { return f.keyFlag != "" }
+
+// hasTLS reports whether a flag shows that etcd speaks TLS.
+func (f *SourceFlags) hasTLS() bool { return f.CA != "" || f.Cert != "" || f.serverName != "" }
 
 // Given reports whether the flags describe a cluster.
 func (f *SourceFlags) Given() bool { return len(f.Stores) > 0 || len(f.Endpoints) > 0 }
@@ -93,10 +133,11 @@ func (f *SourceFlags) flagWithoutStore() string {
 	for _, flag := range []struct {
 		name  string
 		given bool
-	}{{"--path", f.Path != ""}, {"--ca", f.CA != ""}, {"--cert", f.Cert != ""}, {"--key", f.Key != ""},
+	}{{"--path", f.Path != ""}, {"--ca", f.CA != ""}, {"--cert", f.Cert != ""}, {"--" + f.keyFlag, f.Key != ""},
 		{"--server-name", f.serverName != ""},
 		{"--username", f.Username != ""}, {"--password-file", f.passwordFile != ""},
-		{"--user", f.user != ""}, {"--password", f.Password != ""}, {"--recipient", len(f.Recipients) > 0}} {
+		{"--user", f.user != ""}, {"--password", f.Password != ""}, {"--recipient", len(f.Recipients) > 0},
+		{"--schedule", len(f.Schedules) > 0}, {"--keep", len(f.Keep) > 0}} {
 		if flag.given {
 			return flag.name
 		}
@@ -135,7 +176,7 @@ func (f *SourceFlags) CompleteURLs() error {
 			continue // the configuration names the mistake
 		}
 		scheme := "http"
-		if f.CA != "" || f.Cert != "" || f.serverName != "" || speaksTLS(endpoint) {
+		if f.hasTLS() || speaksTLS(endpoint) {
 			scheme = "https"
 		}
 		f.Endpoints[i] = scheme + "://" + endpoint
@@ -176,73 +217,13 @@ func speaksTLS(address string) bool {
 	return true
 }
 
-// config returns the configuration that the flags describe.
-func (f *SourceFlags) config(name string) (*config.Config, error) {
-	if err := f.CompleteURLs(); err != nil {
-		return nil, err
-	}
-	return config.FromFlags(f.ConfigFlags(name))
-}
-
 // ConfigFlags returns the flags as package config takes them.
 func (f *SourceFlags) ConfigFlags(name string) config.Flags {
 	return config.Flags{Cluster: name, Endpoints: f.Endpoints, Stores: f.Stores, Path: f.Path,
 		TLS: config.TLS{CA: config.File(f.CA), Cert: config.File(f.Cert), Key: config.File(f.Key),
 			ServerName: f.serverName},
 		Username: f.Username, PasswordFile: f.passwordFile, Recipients: f.Recipients, IdentityFile: f.identity,
-		Password: f.Password, SpoolDir: f.spoolDir, AllowTmpfsSpool: f.tmpfs}
-}
-
-// suggestFlags adds the flags that can replace a configuration to the error that there is no file.
-func (f *SourceFlags) suggestFlags(err error) error {
-	if f.instead != "" && errors.Is(err, config.ErrNoFile) {
-		return fmt.Errorf("%w, or give %s", err, f.instead)
-	}
-	return err
-}
-
-// TargetOr returns the cluster of the flags if they describe one, else that of the configuration, where flags replace
-// the identity and the spool directory. The flags have priority over a configuration that was found in a usual place.
-// They are an error together with a configuration that the user names.
-func (env *Env) TargetOr(f *SourceFlags, name string) (*Target, error) {
-	if !f.Given() {
-		if flag := f.flagWithoutStore(); flag != "" {
-			return nil, cli.Usage("%s describes a cluster without a configuration, and needs --store", flag)
-		}
-		t, err := env.Target(name)
-		if err != nil {
-			return nil, f.suggestFlags(err)
-		}
-		if f.identity != "" {
-			t.Cluster.IdentityFile = config.File(f.identity)
-		}
-		if f.spoolDir != "" {
-			t.Config.SpoolDir = config.Path(f.spoolDir)
-		}
-		t.Config.AllowTmpfsSpool = t.Config.AllowTmpfsSpool || f.tmpfs
-		return t, t.addSigners(f.signers, "")
-	}
-	if env.ConfigFile != "" {
-		return nil, cli.Usage("either -c %s or %s: one of them describes the cluster", env.ConfigFile, f.instead)
-	}
-	return env.ClusterFromFlags(f, name)
-}
-
-// ClusterFromFlags returns the cluster that the flags describe.
-func (env *Env) ClusterFromFlags(f *SourceFlags, name string) (*Target, error) {
-	if err := env.ReadEtcdctl(f, name); err != nil {
-		return nil, err
-	}
-	cfg, err := f.config(name)
-	if err != nil {
-		return nil, err
-	}
-	t, err := env.TargetIn(cfg, name)
-	if err != nil {
-		return nil, err
-	}
-	t.urls = f.Stores
-	return t, t.addSigners(f.signers, t.Cluster.IdentityFile)
+		Password: f.Password, SpoolDir: f.spoolDir, AllowTmpfsSpool: f.tmpfs, Schedules: f.Schedules, Keep: f.Keep}
 }
 
 // addSigners adds the signers of flags, and those that an identity file names.

@@ -37,6 +37,9 @@ type Target struct {
 	urls   []string // of the stores, where flags describe the cluster; nil: a configuration does
 	NoPods error    // why the members of a StatefulSet are unknown
 
+	// HasDefaultEndpoint means that no flag or variable names endpoints, so the etcd there can be another cluster.
+	HasDefaultEndpoint bool
+
 	IdentityFile *seal.IdentityFile // if it was read already
 	Progress     restore.Progress   // of restores, if it is not the reporter
 	Brief        *summary.Writer    // see Narrate; nil for other commands, and with -v
@@ -91,8 +94,10 @@ func (t *Target) RepositoryOptions(ctx context.Context) (repository.Options, err
 	o := repository.Options{Cluster: t.Cluster.Name, Path: t.Cluster.Path, Log: t.Log(),
 		SweepAfter: time.Duration(t.Cluster.SweepAfter), Identities: t.Identities, Trust: t.Cluster.Trust()}
 	o.Trust.AllowUnsigned = t.AllowUnsigned
-	if t.Cluster.Capture > 0 {
-		o.Queue = changes.QueueIn(t.Spool().Dir, t.Cluster.Name)
+	queue := changes.QueueIn(t.Spool().Dir, t.Cluster.QueueName())
+	isServedHere := t.IsByFlags() && queue.HasChanges(ctx) // only the flags of serve show that changes are captured
+	if t.Cluster.Capture > 0 || isServedHere {
+		o.Queue = queue
 	}
 	for _, name := range t.Cluster.Stores {
 		s, open := t.Stores[name]
@@ -166,7 +171,7 @@ func (t *Target) DialTo(endpoints []string) (*cluster.Client, error) {
 	if endpoints != nil {
 		o.Endpoints = endpoints
 	}
-	if len(o.Endpoints) == 0 && t.urls != nil {
+	if len(o.Endpoints) == 0 && t.IsByFlags() {
 		return nil, cli.Usage("--endpoints is missing: beside --store the configuration does not count")
 	}
 	if len(o.Endpoints) == 0 {

@@ -1,0 +1,132 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/text/advice"
+)
+
+// This file has what is special about a call in which flags, such as --store, replace the configuration.
+
+// sourceSetting is the annotation of a flag that describes a cluster. Its value names the setting, because a command
+// can have another flag for it.
+const sourceSetting = "source"
+
+// MarkSource lets suggested commands inherit these flags of a command.
+func MarkSource(cmd *cobra.Command, names ...string) {
+	for _, name := range names {
+		MarkSourceAs(cmd, name, name)
+	}
+}
+
+// MarkSourceAs is like MarkSource, for a flag that other commands know by the name usual.
+func MarkSourceAs(cmd *cobra.Command, name, usual string) {
+	cmd.Flag(name).Annotations = map[string][]string{sourceSetting: {usual}}
+}
+
+// sourceFlags returns the marked flags by their usual names.
+func sourceFlags(flags *pflag.FlagSet) map[string]*pflag.Flag {
+	marked := map[string]*pflag.Flag{}
+	flags.VisitAll(func(f *pflag.Flag) {
+		for _, usual := range f.Annotations[sourceSetting] {
+			marked[usual] = f
+		}
+	})
+	return marked
+}
+
+// readVariables sets the flags of a call without a configuration from the environment. It can be called again.
+func (a *App) readVariables(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	read := func(name, variable string) {
+		if value := os.Getenv(variable); value != "" && !flags.Changed(name) {
+			_ = flags.Set(name, value) // it fails only if the command lacks the flag
+		}
+	}
+
+	if _, err := config.Find(a.ConfigFile); errors.Is(err, config.ErrNoFile) {
+		read("store", "REQUORUM_STORE")
+	}
+	if flags.Changed("store") {
+		read("identity-file", "REQUORUM_IDENTITY_FILE")
+	}
+}
+
+// isByFlags reports whether flags or their variables replace the configuration.
+func (a *App) isByFlags(cmd *cobra.Command) bool {
+	a.readVariables(cmd)
+	return cmd.Flags().Changed("store") || cmd.Flags().Changed("endpoints")
+}
+
+// UseFlags records that flags describe the cluster with this name. From then on, suggested commands inherit them.
+func (a *App) UseFlags(cluster string) {
+	a.Named = cmp.Or(a.Named, cluster)
+
+	given := sourceFlags(a.Flags)
+	a.inherited = map[string][]advice.Flag{}
+	var visit func(cmd *cobra.Command)
+	visit = func(cmd *cobra.Command) {
+		_, verb, _ := strings.Cut(cmd.CommandPath(), " ")
+		a.inherited[verb] = inheritFlags(given, sourceFlags(cmd.Flags()))
+		for _, sub := range cmd.Commands() {
+			visit(sub)
+		}
+	}
+	visit(a.root)
+}
+
+// inheritFlags returns those of the given flags that another command takes, --store first.
+func inheritFlags(given, taken map[string]*pflag.Flag) []advice.Flag {
+	if given["store"] == nil || taken["store"] == nil {
+		return nil
+	}
+
+	flags := FlagsOf("--store", given["store"])
+	for _, usual := range slices.Sorted(maps.Keys(given)) {
+		switch f := given[usual]; {
+		case usual == "store", !f.Changed, taken[usual] == nil:
+		case usual == "user":
+			withoutPassword, _, _ := strings.Cut(f.Value.String(), ":")
+			flags = append(flags, advice.Flag{Name: "--user", Value: withoutPassword})
+		default:
+			flags = append(flags, FlagsOf("--"+taken[usual].Name, f)...)
+		}
+	}
+	return flags
+}
+
+// FlagsOf returns the value of a parsed flag as flags with this name. The default needs no flag.
+func FlagsOf(name string, f *pflag.Flag) []advice.Flag {
+	switch list, isList := f.Value.(pflag.SliceValue); {
+	case f.Value.String() == f.DefValue:
+		return nil
+	case f.Value.Type() == "stringSlice":
+		return advice.Each(name, strings.Join(list.GetSlice(), ","))
+	case isList:
+		return advice.Each(name, list.GetSlice()...)
+	case f.Value.Type() != "bool":
+		return advice.Each(name, f.Value.String())
+	}
+	return []advice.Flag{advice.Switch(name)}
+}
+
+// WithSource returns a suggested command with the flags that describe the cluster of this call, if there are any.
+func (a *App) WithSource(c advice.Command) advice.Command {
+	if a.inherited == nil {
+		return c
+	}
+
+	if c.Verb == advice.CheckConfig().Command.Verb { // there is no configuration to check
+		c = advice.Run("check", a.Named).Command
+	}
+	return c.With(a.inherited[c.Verb]...)
+}

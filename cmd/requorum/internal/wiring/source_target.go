@@ -1,0 +1,138 @@
+package wiring
+
+import (
+	"strings"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/storage"
+)
+
+// This file decides whether flags or a configuration describe the cluster of a call.
+
+// TargetOr returns the cluster of the flags if they describe one, else that of the configuration, where flags replace
+// the identity and the spool directory. The flags have priority over a configuration that was found in a usual place.
+// They are an error together with -c.
+//
+// An empty name means the only cluster of the configuration or, unless f.IsWriter is set, of the stores.
+func (env *Env) TargetOr(f *SourceFlags, name string) (*Target, error) {
+	if !f.Given() {
+		return env.configuredTarget(f, name)
+	}
+	if err := env.refuseBoth(); err != nil {
+		return nil, err
+	}
+
+	ctx := env.Context()
+	if name == "" && f.Path == "" && !f.IsWriter {
+		var err error
+		if name, err = env.adoptOnlyCluster(ctx, f); err != nil {
+			return nil, err
+		}
+	}
+
+	t, err := env.ClusterFromFlags(f, name)
+	if err != nil {
+		return nil, err
+	}
+	env.UseFlags(t.Cluster.Name)
+	env.Sweep(ctx, t.Spool().Dir)
+	return t, nil
+}
+
+// refuseBoth returns an error if a call with --store also names a configuration.
+func (env *Env) refuseBoth() error {
+	if env.ConfigFile != "" {
+		return cli.Usage("either -c %s or --store: one of them describes the cluster", env.ConfigFile)
+	}
+	return nil
+}
+
+// configuredTarget returns a cluster of the configuration, with the flags that replace some of its settings.
+func (env *Env) configuredTarget(f *SourceFlags, name string) (*Target, error) {
+	if err := f.RefuseWithoutStore(); err != nil {
+		return nil, err
+	}
+	t, err := env.Target(name)
+	if err != nil {
+		return nil, err
+	}
+	return t, f.Override(t)
+}
+
+// RefuseWithoutStore returns an error for a flag that has no meaning beside a configuration.
+func (f *SourceFlags) RefuseWithoutStore() error {
+	if flag := f.flagWithoutStore(); flag != "" {
+		return cli.Usage("%s describes a cluster without a configuration, and needs --store", flag)
+	}
+	return nil
+}
+
+// Override applies the flags for the identity, the signers and the spool to a cluster of a configuration.
+func (f *SourceFlags) Override(t *Target) error {
+	if f.identity != "" {
+		t.Cluster.IdentityFile = config.File(f.identity)
+	}
+	if f.spoolDir != "" {
+		t.Config.SpoolDir = config.Path(f.spoolDir)
+	}
+	t.Config.AllowTmpfsSpool = t.Config.AllowTmpfsSpool || f.tmpfs
+	return t.addSigners(f.signers, "")
+}
+
+// ClusterFromFlags returns the cluster that the flags describe. An empty name means default.
+func (env *Env) ClusterFromFlags(f *SourceFlags, name string) (*Target, error) {
+	if err := env.ReadEtcdctl(f, name); err != nil {
+		return nil, err
+	}
+	if err := f.CompleteURLs(); err != nil {
+		return nil, err
+	}
+
+	// The etcd of this machine must not take the place of a cluster that a configuration names.
+	flags := f.ConfigFlags(name)
+	lacksEndpoints := f.connects() && !f.NeedsNoEtcd && len(f.Endpoints) == 0
+	isDefault := lacksEndpoints && env.ReadableConfig().Clusters[name] == nil
+	switch {
+	case isDefault && f.hasTLS():
+		flags.Endpoints = []string{"https://" + defaultEndpoint}
+	case isDefault:
+		flags.Endpoints = []string{"http://" + defaultEndpoint}
+	}
+
+	cfg, err := config.FromFlags(flags)
+	if err != nil {
+		return nil, err
+	}
+	t, err := env.TargetIn(cfg, name)
+	if err != nil {
+		return nil, err
+	}
+	t.urls, t.HasDefaultEndpoint = f.Stores, isDefault
+	return t, t.addSigners(f.signers, t.Cluster.IdentityFile)
+}
+
+// Targets returns the named cluster, or all of the configuration or of the stores.
+func (env *Env) Targets(from *SourceFlags, args []string) ([]*Target, error) {
+	if len(args) == 1 || from.Path != "" {
+		t, err := env.TargetOr(from, strings.Join(args, ""))
+		return []*Target{t}, err
+	}
+	if from.Given() {
+		return env.storedTargets(env.Context(), from)
+	}
+
+	cfg, err := env.Load()
+	if err != nil {
+		return nil, err
+	}
+	var all []*Target
+	stores := make(map[string]storage.Store)
+	for _, cl := range cfg.Sorted() {
+		all = append(all, &Target{Env: env, Config: cfg, Cluster: cl, Stores: stores})
+	}
+	return all, nil
+}
+
+// IsByFlags reports whether flags describe the cluster, and not a configuration file.
+func (t *Target) IsByFlags() bool { return t.urls != nil }
