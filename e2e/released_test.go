@@ -1,9 +1,11 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,7 +37,8 @@ func exchangeBackupsAndRuns(t *testing.T, commit string) {
 		r := released.run(reader, "dcs").Exits(t, command.ExitOK)
 		output := r.Stdout + r.Stderr
 		// Only check reads that result, and the first three releases do not know it.
-		if reads := reader == "check" && commit == command.FourthRelease; strings.Contains(output, "readiness") != reads {
+		reads := reader == "check" && slices.Contains(command.ReleasesSince(command.FourthRelease), commit)
+		if strings.Contains(output, "readiness") != reads {
 			t.Errorf("%s shows the result of readiness: want %t, got:\n%s", reader, reads, output)
 		}
 	}
@@ -77,13 +80,14 @@ var newerPlans = map[int]func(s *site) (run []string, want []etcdtest.Row){
 	},
 }
 
-// The fourth release begins a run, and this version finishes it with every write and lock. The releases before would
+// A release begins a run, and this version finishes it with every write and lock. The first three releases would
 // lose these, and must refuse the plans of both.
 func TestNewerPlans(t *testing.T) {
 	t.Parallel()
+	writers := append([]string{""}, command.ReleasesSince(command.FourthRelease)...)
 	for format, prepare := range newerPlans {
-		for name, commit := range map[string]string{"this version": "", "released": command.FourthRelease} {
-			t.Run(fmt.Sprint("format ", format, " of ", name), func(t *testing.T) {
+		for _, commit := range writers {
+			t.Run(fmt.Sprint("format ", format, " of ", cmp.Or(commit, "this version")), func(t *testing.T) {
 				t.Parallel()
 				s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    live_drills: allowed"})
 				writer := s.in(t)
@@ -118,14 +122,25 @@ func (s *site) expectRefusalOfEarlierReleases(format int) {
 	}
 }
 
+// A versionChange has the program that stores data, and the program that reads this data.
+type versionChange struct{ writer, reader string }
+
+// versionChanges returns an upgrade and a downgrade for a release and for each later one, by their names.
+func versionChanges(t *testing.T, since string) map[string]versionChange {
+	all := map[string]versionChange{}
+	for _, commit := range command.ReleasesSince(since) {
+		released := command.AtCommit(t, commit)
+		all["upgrade from "+commit] = versionChange{released, program}
+		all["downgrade to "+commit] = versionChange{program, released}
+	}
+
+	return all
+}
+
 // Changes that only the queue of one version has are restored by the other.
 func TestReleasedQueue(t *testing.T) {
 	t.Parallel()
-	released := command.AtCommit(t, command.FourthRelease)
-	for name, programs := range map[string]struct{ writer, reader string }{
-		"upgrade":   {released, program},
-		"downgrade": {program, released},
-	} {
+	for name, programs := range versionChanges(t, command.FourthRelease) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    capture: 1s"})
@@ -144,12 +159,7 @@ func TestReleasedQueue(t *testing.T) {
 // One version signs a backup and the changes after it. The other accepts the signatures, and restores every write.
 func TestReleasedSignaturesAndChanges(t *testing.T) {
 	t.Parallel()
-	released := command.AtCommit(t, command.ThirdRelease)
-	for name, programs := range map[string]struct{ writer, reader string }{
-		"upgrade":                         {released, program},
-		"downgrade":                       {program, released},
-		"upgrade from the fourth release": {command.AtCommit(t, command.FourthRelease), program},
-	} {
+	for name, programs := range versionChanges(t, command.ThirdRelease) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    capture: 1s"})

@@ -107,7 +107,8 @@ func TestStartsAreForbidden(t *testing.T) {
 	for _, c := range etcdtest.Variations([]interruption{
 		{"stop", "", "requorum rollback dcs --yes", "later"},
 		{"exchange", command.FourthRelease, "requorum" + restore, "hello"},
-	}, interruption{"exchange", "", "requorum" + restore, "hello"}) {
+	}, interruption{"exchange", "", "requorum" + restore, "hello"},
+		interruption{"exchange", command.FifthRelease, "requorum" + restore, "hello"}) {
 		t.Run(strings.TrimSpace(c.step+" "+c.commit), func(t *testing.T) {
 			s := newSite(t).up("three.yaml", "etcd1")
 			first := "requorum"

@@ -19,13 +19,19 @@ const (
 	SecondRelease = "06bab32"
 	ThirdRelease  = "c4c21d1"  // adds signatures and captured changes
 	FourthRelease = "4ea96c2c" // adds the queue on disk, and the plan formats 6 to 9
+	FifthRelease  = "61705749"
 )
 
 // Releases returns the released commits, oldest first.
-func Releases() []string { return []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease} }
+func Releases() []string {
+	return []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease}
+}
 
 // ReleasesBefore returns the commits that were released before one of [Releases].
 func ReleasesBefore(commit string) []string { return Releases()[:slices.Index(Releases(), commit)] }
+
+// ReleasesSince returns one of [Releases], and the commits that were released after it.
+func ReleasesSince(commit string) []string { return Releases()[slices.Index(Releases(), commit):] }
 
 // building lets parallel tests wait for one build.
 var building sync.Mutex
