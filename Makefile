@@ -7,6 +7,8 @@ export PATH := $(PATH):/usr/local/go/bin
 # The program, the tests, the linter and the servers share what Go compiles, because all are built with these settings.
 export CGO_ENABLED := 0
 export GOFLAGS     := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
+# The tier of the targets that set no other. A plain `go test` plays the tier test.
+export REQUORUM_TIER := $(or $(REQUORUM_TIER),ci)
 
 GO      ?= go
 CACHE   := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/requorum-test
@@ -28,7 +30,7 @@ REGCTL           := $(CACHE)/regctl-$(REGCTL_VERSION)/regctl
 ACTIONLINT_VERSION := 1.7.12
 ACTIONLINT       := $(CACHE)/actionlint-$(ACTIONLINT_VERSION)/actionlint
 # Programs that compile with the packages of these released commits must keep compiling.
-API_COMMITS      := 06bab32 c4c21d1 4ea96c2c
+API_COMMITS      := 06bab32 c4c21d1 4ea96c2c 61705749
 
 # Tests start the program, which the cache of test results does not notice, so they run each time. The linter includes
 # vet. Without symbols, linking takes half of the time.

@@ -38,3 +38,16 @@ func TestNightlyContinuesAfterAFailure(t *testing.T) {
 	command.Run(t, options, "./nightly.sh", "second").Exits(t, 0)
 	command.Run(t, options, "./nightly.sh", "third").Exits(t, 2, "there is no lab third")
 }
+
+// A target that lost its tier would pass, because it would skip its tests.
+func TestTiersOfTargets(t *testing.T) {
+	need.Programs(t, "make")
+
+	options := command.Options{Dir: "..", Env: []string{"REQUORUM_TIER=", "MAKEFLAGS="}}
+	tiers := map[string]string{"test": "test", "test-left-out": "ci", "stories": "ci", "soak": "nightly"}
+	for target, tier := range tiers {
+		// A prerequisite has the variables of its target. With -n, only its line with a plus runs.
+		command.Run(t, options, "make", "-n", "--eval=tier: ; +@echo tier=$$REQUORUM_TIER", "--eval="+target+": tier",
+			target).Exits(t, 0, "tier="+tier)
+	}
+}

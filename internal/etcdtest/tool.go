@@ -118,15 +118,18 @@ func (t Tool) Install(ctx context.Context) (string, error) {
 	home := filepath.Join(cache, t.Name+"-"+t.Version)
 	path := filepath.Join(home, t.Name)
 	if _, err := os.Stat(path); err == nil {
-		return path, nil
+		return path, nil // a static program serves every run
 	}
+
+	home += ChooseBuild().Suffix
+	path = filepath.Join(home, t.Name)
 	unlock, err := lockFile(ctx, home+".lock")
 	if err != nil {
 		return "", fmt.Errorf("install %s: %w", t, err)
 	}
 	defer unlock()
 	if _, err := os.Stat(path); err == nil {
-		return path, nil // another process was first
+		return path, nil // another test was first
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("install %s: %w", t, err)
 	}
@@ -168,7 +171,7 @@ func (t Tool) build(ctx context.Context, work string) (string, error) {
 	}
 	steps := [][]string{
 		{"go", "get", get + "@v" + t.Version},
-		{"go", "build", "-mod=mod", "-trimpath", "-ldflags=-s -w", "-o", built, pkg},
+		{"go", "build", "-mod=mod", "-ldflags=-s -w", "-o", built, pkg},
 	}
 	for _, step := range steps {
 		if err := run(ctx, work, step...); err != nil {
@@ -208,11 +211,11 @@ func (t Tool) extractDebian(ctx context.Context, work string) (string, error) {
 	return filepath.Join(work, "root", "usr", "bin", "etcd"), nil
 }
 
-// run runs a build command in dir, with the settings for a static build of a separate module.
+// run runs a build command in dir, with the settings of [ChooseBuild] for a separate module.
 func run(ctx context.Context, dir string, args ...string) error {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=", "PWD="+dir)
+	cmd.Env = slices.Concat(os.Environ(), ChooseBuild().Env, []string{"GOWORK=off", "PWD=" + dir})
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w\n%s", strings.Join(args, " "), err, out)
 	}

@@ -26,6 +26,12 @@ func Main(m *testing.M, use func(program, dir string)) int {
 		defer os.RemoveAll(dir)
 		err = os.Chmod(dir, 0o755)
 	}
+
+	// As in `make test`: by default, the compiler and other short processes spend a third of their time on garbage.
+	if !need.Reaches(need.CI) && os.Getenv("GOGC") == "" {
+		_ = os.Setenv("GOGC", "400") // the name is valid
+	}
+
 	program := filepath.Join(dir, "requorum")
 	if err == nil {
 		err = Build(program)
@@ -39,8 +45,8 @@ func Main(m *testing.M, use func(program, dir string)) int {
 	return m.Run()
 }
 
-// Build builds requorum as for a release, and writes the program to path. The last build is kept in the cache of test
-// programs, because linking takes longer than to find out that nothing has changed.
+// Build builds requorum by [etcdtest.ChooseBuild], and writes the program to path. The last build is kept in the cache
+// of test programs, because linking takes longer than to find out that nothing has changed.
 func Build(path string) error {
 	cache, err := etcdtest.CacheDir()
 	if err != nil {
@@ -54,7 +60,7 @@ func Build(path string) error {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return fmt.Errorf("build requorum: %w", err)
 	}
-	built := filepath.Join(cache, "requorum")
+	built := filepath.Join(cache, "requorum"+etcdtest.ChooseBuild().Suffix)
 	if err := build("", built); err != nil {
 		return err
 	}
@@ -70,9 +76,9 @@ func Build(path string) error {
 
 // build builds the program from the source in dir; "" means this tree.
 func build(dir, path string) error {
-	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", path,
+	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", path,
 		"github.com/requorum/requorum/cmd/requorum")
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), etcdtest.ChooseBuild().Env...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build requorum: %w\n%s", err, out)
 	}

@@ -1,7 +1,7 @@
 // Package need is the one way to gate a test. A test states its tier, and what it needs from outside of Go.
 //
 // The environment variable REQUORUM_TIER selects the tier of a run: test, ci or nightly. A plain `go test` is in the
-// tier ci, and -short selects [Quick].
+// tier test, and -short selects [Quick].
 package need
 
 import (
@@ -32,9 +32,9 @@ func current() Level {
 		return Quick
 	}
 	switch name := os.Getenv("REQUORUM_TIER"); name {
-	case "test":
+	case "test", "":
 		return Test
-	case "ci", "":
+	case "ci":
 		return CI
 	case "nightly":
 		return Nightly

@@ -51,3 +51,13 @@ func TestGates(t *testing.T) {
 		}
 	}
 }
+
+// In the tier ci, a plain `go test ./...` would boot hosts, and exceed Go's time limit.
+func TestDefaultTier(t *testing.T) {
+	Tier(t, Test)
+	t.Setenv("REQUORUM_TIER", "")
+
+	if got := current(); got != Test {
+		t.Errorf("the default tier is %d, want %d", got, Test)
+	}
+}
