@@ -45,23 +45,23 @@ func parseSpec(spec string) (cron.Schedule, error) {
 	if strings.TrimSpace(spec) == "" {
 		return nil, errors.New("a cron expression is empty")
 	}
-	zoned := spec
+	zoned := normalize(spec)
 	switch {
-	case strings.HasPrefix(spec, "TZ="), strings.HasPrefix(spec, "CRON_TZ="):
+	case strings.HasPrefix(zoned, "TZ="), strings.HasPrefix(zoned, "CRON_TZ="):
 		// The library panics if nothing follows the zone.
-		if _, rest, _ := strings.Cut(spec, " "); strings.TrimSpace(rest) == "" {
+		if !strings.Contains(zoned, " ") {
 			return nil, fmt.Errorf("cron expression %q: no schedule after the time zone", spec)
 		}
 	default:
-		zoned = "CRON_TZ=UTC " + spec // the default of the library is the machine's zone
+		zoned = "CRON_TZ=UTC " + zoned // the default of the library is the machine's zone
 	}
 	t, err := cron.ParseStandard(zoned)
 	if err != nil {
 		return nil, fmt.Errorf("cron expression %q: %w", spec, err)
 	}
-	if every, rest, ok := strings.Cut(strings.TrimSpace(spec), " "); ok && every == "@every" {
+	if _, rest, ok := strings.Cut(zoned, " @every "); ok {
 		// The library changes shorter and negative durations to one second.
-		if d, err := time.ParseDuration(strings.TrimSpace(rest)); err == nil && d < time.Second {
+		if d, err := time.ParseDuration(rest); err == nil && d < time.Second {
 			return nil, fmt.Errorf("cron expression %q: the interval is shorter than a second", spec)
 		}
 	}
