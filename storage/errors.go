@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"net/http"
 	"strings"
 )
 
@@ -40,7 +41,7 @@ var permanent = []error{
 	fs.ErrNotExist, ErrExists, ErrLocked, ErrKey, ErrMismatch, ErrNoBucket, ErrNoCredentials, ErrAccessKey,
 	ErrSecretKey,
 	ErrExpired, ErrDenied, ErrRegion, ErrClock, ErrFull, ErrArchived, ErrCertificate, ErrRefused, ErrSilent,
-	errors.ErrUnsupported,
+	errors.ErrUnsupported, http.ErrSchemeMismatch,
 	context.Canceled, context.DeadlineExceeded,
 }
 

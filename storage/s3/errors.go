@@ -22,6 +22,7 @@ import (
 	"github.com/requorum/requorum/internal/store/objectlock"
 	"github.com/requorum/requorum/internal/sys/shell"
 	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -107,7 +108,7 @@ func (s *Store) wrapError(ctx context.Context, op, key string, err error) error 
 		return e
 	}
 	e.Kind = kindOf(err)
-	e.Advice = advise(e.Kind, err)
+	e.Advice = cmp.Or(s.describeWhiteSpace(e.Kind), advise(e.Kind, err))
 	if errors.Is(e.Kind, storage.ErrDenied) && strings.HasPrefix(s.o.SSE, "aws:kms") {
 		e.Advice += "; the KMS key needs kms:GenerateDataKey and kms:Decrypt, also for putting"
 	}
@@ -125,6 +126,20 @@ func (s *Store) wrapError(ctx context.Context, op, key string, err error) error 
 		}
 	}
 	return e
+}
+
+// describeWhiteSpace names white space around a key that the server has rejected with an error of this kind, or
+// returns "".
+func (s *Store) describeWhiteSpace(kind error) string {
+	switch {
+	case errors.Is(kind, storage.ErrAccessKey):
+		return setting.DescribeWhiteSpace("the access key", cmp.Or(s.o.AccessKeyID, os.Getenv("AWS_ACCESS_KEY_ID")))
+	case errors.Is(kind, storage.ErrSecretKey):
+		secret := cmp.Or(s.o.SecretAccessKey, os.Getenv("AWS_SECRET_ACCESS_KEY"))
+		return setting.DescribeWhiteSpace("the secret key", secret)
+	}
+
+	return ""
 }
 
 // codes contains the error codes that determine the class.
@@ -181,8 +196,7 @@ var advice = map[error]string{
 }
 
 func advise(kind, err error) string {
-	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok ||
-		strings.Contains(err.Error(), "server gave HTTP response to HTTPS client") {
+	if errors.As(err, new(tls.RecordHeaderError)) || errors.Is(err, http.ErrSchemeMismatch) {
 		return "the server speaks plain HTTP there: write the endpoint with http://"
 	}
 	if errors.Is(kind, storage.ErrNoCredentials) && shell.SudoUser() != "" {

@@ -255,3 +255,22 @@ func TestQuotedSessionTokenIsHidden(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+func TestSlipsAreNamedAtOnce(t *testing.T) {
+	server := storagetest.StartS3(t, storagetest.S3Options{})
+
+	for want, slip := range map[string]func(*Options){
+		"write the endpoint with http://":      func(o *Options) { o.Endpoint = "https://" + server.Addr },
+		"the secret key ends with white space": func(o *Options) { o.SecretAccessKey += " " },
+	} {
+		o := options(server, "bucket")
+		slip(&o)
+
+		for op, call := range operations {
+			err := call(t.Context(), opened(t, o))
+			if !storage.Permanent(err) || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: got %v, want %q without another attempt", op, err, want)
+			}
+		}
+	}
+}

@@ -55,7 +55,11 @@ func (e *endpoint) diagnose(ctx context.Context) *diagnosis {
 	}
 	// With TLS 1.3, the client completes the handshake before the server checks the client certificate. So the result
 	// of this check is in the first response.
-	if err := exchangePreface(secured); err != nil {
+	err = exchangePreface(secured)
+	if errors.Is(err, errHTTP1) {
+		return diagnosePeerPort()
+	}
+	if err != nil {
 		return e.diagnoseTLS(ctx, err)
 	}
 	return nil
@@ -86,6 +90,9 @@ func (e *endpoint) diagnosePlain(ctx context.Context, conn net.Conn) *diagnosis 
 			}
 		}
 	}
+	if errors.Is(err, errHTTP1) {
+		return diagnosePeerPort()
+	}
 	return &diagnosis{
 		what:   fmt.Sprintf("the server closed the connection: %v", err),
 		advice: "is this an etcd client URL?",
@@ -93,12 +100,27 @@ func (e *endpoint) diagnosePlain(ctx context.Context, conn net.Conn) *diagnosis 
 	}
 }
 
+// diagnosePeerPort returns the diagnosis for a server that speaks HTTP, but no gRPC.
+func diagnosePeerPort() *diagnosis {
+	return &diagnosis{
+		what:   "the server speaks HTTP but no gRPC, as on etcd's peer port 2380",
+		advice: "give one of etcd's --advertise-client-urls, usually with the port 2379",
+	}
+}
+
+// errHTTP1 means that a server has answered the preface in HTTP/1.
+var errHTTP1 = errors.New("the response is in HTTP/1")
+
 // exchangePreface sends the preface and waits for the first byte of the response.
 func exchangePreface(conn net.Conn) error {
 	if _, err := io.WriteString(conn, preface); err != nil {
 		return err
 	}
-	_, err := bufio.NewReader(conn).ReadByte()
+
+	first, err := bufio.NewReader(conn).ReadByte()
+	if first == 'H' { // of the status line; the settings of HTTP/2 begin with a zero
+		return errHTTP1
+	}
 	return err
 }
 
@@ -226,7 +248,9 @@ func (e *endpoint) acceptsPlain(ctx context.Context) bool {
 	defer conn.Close()
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
-	return exchangePreface(conn) == nil
+
+	err = exchangePreface(conn)
+	return err == nil || errors.Is(err, errHTTP1)
 }
 
 // certificateAlerts are the texts of the TLS alerts (RFC 8446, section 6) for a rejected or missing client certificate.

@@ -11,6 +11,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/requorum/requorum/internal/text/setting"
 )
 
 // Errors that an [Error] can wrap.
@@ -111,7 +113,7 @@ func (c *Client) explain(
 	if user == "" && isDenied(cause) {
 		user = c.certificateUser()
 	}
-	d := diagnoseRejection(cause, op, user)
+	d := diagnoseRejection(cause, op, user, c.options.Password)
 	if d == nil {
 		d = diagnoseResponse(cause, authenticating)
 	}
@@ -135,10 +137,14 @@ func isDenied(cause error) bool {
 }
 
 // diagnoseRejection returns why etcd rejected the user or the user's request, or nil for another error.
-func diagnoseRejection(cause error, op, user string) *diagnosis {
+func diagnoseRejection(cause error, op, user, password string) *diagnosis {
 	switch {
 	case errors.Is(cause, rpctypes.ErrAuthFailed):
-		return &diagnosis{what: fmt.Sprintf("etcd does not accept user %q with this password", user),
+		what := fmt.Sprintf("etcd does not accept user %q with this password", user)
+		if space := setting.DescribeWhiteSpace("the password", password); space != "" {
+			what += ": " + space
+		}
+		return &diagnosis{what: what,
 			advice:    "correct username and password_file, or --username and --password-file",
 			sentinels: []error{ErrAuth}}
 	case errors.Is(cause, rpctypes.ErrUserEmpty) && user == "":

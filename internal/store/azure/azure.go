@@ -276,6 +276,8 @@ func (s *store) wrapError(ctx context.Context, op, key string, err error) error 
 		err = fmt.Errorf("%.800s", strings.Join(strings.Fields(err.Error()), " "))
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		c = class{storage.ErrCertificate, "give the authority that signed it as ca"}
+	case errors.Is(err, http.ErrSchemeMismatch):
+		c = class{storage.ErrUnreachable, "the server speaks plain HTTP there: write the endpoint with http://"}
 	case errors.As(err, new(net.Error)), errors.Is(err, storage.ErrSilent), errors.Is(err, io.ErrUnexpectedEOF):
 		c = class{storage.ErrUnreachable, "check the account or endpoint, the network, the name server and the proxy"}
 	}

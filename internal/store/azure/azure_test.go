@@ -58,3 +58,20 @@ func TestWorkloadIdentityAndImmutableBlobs(t *testing.T) {
 		}
 	}
 }
+
+func TestHTTPSToPlainServer(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+
+	c := Config{Account: "a", Container: "c", Endpoint: setting.URL("https://" + server.Listener.Addr().String()),
+		AccountKey: setting.NewSecret("a2V5 ")} // base64 has no spaces, so this one is ignored
+	s, err := c.Open(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	err = s.Delete(t.Context(), "key")
+	if !storage.Permanent(err) || !strings.Contains(err.Error(), "with http://") {
+		t.Errorf("got %v, want the cause without another attempt", err)
+	}
+}

@@ -105,7 +105,7 @@ func (c *Config) newClient() (*container.Client, error) {
 	o.PerCallPolicies = []policy.Policy{startPolicy{}}
 	o.Retry = policy.RetryOptions{MaxRetries: -1} // package storage repeats requests
 	if key := cmp.Or(secret.Reveal(), os.Getenv("AZURE_STORAGE_KEY")); key != "" {
-		shared, err := container.NewSharedKeyCredential(c.Account, key)
+		shared, err := container.NewSharedKeyCredential(c.Account, strings.TrimSpace(key))
 		if err != nil {
 			return nil, err
 		}

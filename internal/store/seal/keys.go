@@ -146,7 +146,7 @@ func ReadIdentityFile(name string) (*IdentityFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("identity file: %w", err)
 	}
-	return &IdentityFile{name, b}, nil
+	return &IdentityFile{name, bytes.TrimPrefix(b, []byte("\ufeff"))}, nil
 }
 
 // Parse returns the identities in the file.
@@ -163,8 +163,12 @@ func ParseIdentities(b []byte) ([]age.Identity, error) {
 	if len(b) > maxKeyFile {
 		return nil, fmt.Errorf("longer than %d bytes", maxKeyFile)
 	}
+
+	b = trimLines(b)
 	text := bytes.TrimSpace(b)
 	switch {
+	case bytes.Contains(text, []byte("K\x00E\x00Y\x00")):
+		return nil, errors.New("the file is in UTF-16: save it as UTF-8")
 	case bytes.HasPrefix(text, []byte("age1")), bytes.HasPrefix(text, []byte("ssh-")):
 		return nil, errors.New("this is a recipient, the public half of a key; an identity begins with AGE-SECRET-KEY-")
 	case bytes.HasPrefix(text, []byte(ageMagic)), bytes.HasPrefix(text, []byte("-----BEGIN AGE ENCRYPTED FILE-----")):
@@ -177,6 +181,16 @@ func ParseIdentities(b []byte) ([]age.Identity, error) {
 		return nil, fmt.Errorf("not a list of age identities (AGE-SECRET-KEY-…), one a line: %w", err)
 	}
 	return ids, nil
+}
+
+// trimLines returns a text without the white space around each line, which no kind of key contains.
+func trimLines(text []byte) []byte {
+	lines := bytes.Split(text, []byte("\n"))
+	for i, line := range lines {
+		lines[i] = bytes.TrimSpace(line)
+	}
+
+	return bytes.Join(lines, []byte("\n"))
 }
 
 func parseSSHIdentity(pem []byte) ([]age.Identity, error) {

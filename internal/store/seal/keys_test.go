@@ -136,3 +136,22 @@ func TestHasSecretKey(t *testing.T) {
 		}
 	}
 }
+
+func TestWhiteSpaceAroundIdentity(t *testing.T) {
+	key, err := NewKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	file := filepath.Join(t.TempDir(), "key")
+	for _, form := range []string{"KEY \n", "\tKEY\u00a0\r\n \r\n", "\ufeffKEY", "  # a comment\n  KEY\n"} {
+		if err := os.WriteFile(file, []byte(strings.Replace(form, "KEY", key.Identity, 1)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		ids, err := ReadIdentities(file)
+		if !Fits(ids, []string{key.Recipient}) {
+			t.Errorf("%q is not read: %v", form, err)
+		}
+	}
+}

@@ -1,11 +1,14 @@
 package setting
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
+	"regexp"
 	"strings"
+	"unicode"
 )
 
 // redacted is all that a secret ever prints.
@@ -72,8 +75,11 @@ func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 // maxSecretFile bounds what is read as one secret, in bytes.
 const maxSecretFile = 64 << 10
 
-// ReadSecret reads a secret's file, without the line break at its end. An empty file is an error. Files are read when
-// the secret is used, so that a rotated one counts at once.
+var outerBlankLines = regexp.MustCompile(`^\s*[\r\n]|[\r\n]\s*$`)
+
+// ReadSecret reads a secret's file, without a byte order mark and the blank lines around the secret. Spaces in its line
+// stay, because a password can have them. An empty file is an error. Files are read when the secret is used, so that a
+// rotated one counts at once.
 func ReadSecret(file File) (Secret, error) {
 	f, err := os.Open(string(file))
 	if err != nil {
@@ -87,7 +93,11 @@ func ReadSecret(file File) (Secret, error) {
 	if len(b) > maxSecretFile {
 		return Secret{}, fmt.Errorf("%s holds more than %d bytes: that is no password or key", file, maxSecretFile)
 	}
-	s := strings.TrimSuffix(strings.TrimSuffix(string(b), "\n"), "\r")
+	if bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.HasPrefix(b, []byte("\xfe\xff")) {
+		return Secret{}, fmt.Errorf("%s is in UTF-16: save it as UTF-8", file)
+	}
+
+	s := outerBlankLines.ReplaceAllString(strings.TrimPrefix(string(b), "\ufeff"), "")
 	if s == "" {
 		return Secret{}, fmt.Errorf("%s is empty", file)
 	}
@@ -100,4 +110,19 @@ func SecretOr(inline Secret, file File) (Secret, error) {
 		return inline, nil
 	}
 	return ReadSecret(file)
+}
+
+// DescribeWhiteSpace returns a sentence about white space that is probably no part of a rejected secret, or "". name is
+// its subject, such as "the password".
+func DescribeWhiteSpace(name, secret string) string {
+	switch {
+	case strings.TrimRightFunc(secret, unicode.IsSpace) != secret:
+		return name + " ends with white space"
+	case strings.TrimSpace(secret) != secret:
+		return name + " begins with white space"
+	case strings.ContainsAny(secret, "\r\n"):
+		return name + " has several lines"
+	}
+
+	return ""
 }

@@ -49,7 +49,8 @@ func TestSecretNeverPrints(t *testing.T) {
 func TestReadSecret(t *testing.T) {
 	dir := t.TempDir()
 	for _, c := range []struct{ content, want, err string }{
-		{"abc\n", "abc", ""}, {"abc\r\n", "abc", ""}, {" a b \n\n", " a b \n", ""}, {"\n", "", "is empty"},
+		{"abc\n", "abc", ""}, {"abc\r\n", "abc", ""}, {" a b \n\n", " a b ", ""}, {"\n", "", "is empty"},
+		{"\ufeff\r\nabc\r\n \r\n", "abc", ""}, {"a\nb\n", "a\nb", ""}, {"\xff\xfea\x00", "", "UTF-16"},
 		{strings.Repeat("x", maxSecretFile+1), "", "no password"},
 	} {
 		file := filepath.Join(dir, "s")
