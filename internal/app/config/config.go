@@ -36,6 +36,8 @@ type Config struct {
 	File string `yaml:"-"`
 	// Warnings are findings that stop nothing, such as a secret's file that everyone may read.
 	Warnings Problems `yaml:"-"`
+	// Misplaced are those of the Warnings that concern every command: paths in a directory with the name ~.
+	Misplaced Problems `yaml:"-"`
 
 	at     map[string]position
 	bad    map[string]bool // keys whose values did not decode

@@ -19,11 +19,9 @@ type Crons []Cron
 
 // UnmarshalText implements [setting.Value].
 func (c *Cron) UnmarshalText(b []byte) error {
-	const advice = `write five fields such as "0 * * * *" (UTC unless CRON_TZ=Europe/Berlin comes before them), ` +
-		`@hourly, or @every 30m`
 	text := strings.TrimSpace(string(b))
 	if _, err := parseCron(text); err != nil {
-		return setting.NewError(err.Error(), advice)
+		return setting.NewError(err.Error(), adviseCron(text))
 	}
 	*c = Cron(text)
 	return nil

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -181,10 +180,8 @@ func (c *Cluster) QueueName() string {
 // spoolDir returns the spool directory. The default for users other than root is in their cache directory; "" means the
 // default of a configuration.
 func (f Flags) spoolDir() string {
-	if f.SpoolDir == "" && os.Geteuid() != 0 {
-		if cache, err := os.UserCacheDir(); err == nil {
-			return filepath.Join(cache, "requorum", "spool")
-		}
+	if f.SpoolDir == "" {
+		return userSpool()
 	}
 	return f.SpoolDir
 }

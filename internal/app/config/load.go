@@ -20,8 +20,11 @@ import (
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
+// serviceFile is the configuration of the packaged service.
+const serviceFile = "/etc/requorum/requorum.yaml"
+
 // SearchPath returns the files that are tried if the user names no configuration, the first one first.
-func SearchPath() []string { return []string{"requorum.yaml", "/etc/requorum/requorum.yaml"} }
+func SearchPath() []string { return []string{"requorum.yaml", serviceFile} }
 
 // ErrNoFile means that no configuration file was named or found.
 var ErrNoFile = errors.New("no configuration file: neither ./requorum.yaml nor /etc/requorum/requorum.yaml is there; " +
@@ -96,7 +99,7 @@ func unreadable(file string, err error) Problem {
 		err = pe.Err
 	}
 	advice := "check the name and its permissions"
-	if errors.Is(err, fs.ErrPermission) && file == SearchPath()[1] {
+	if errors.Is(err, fs.ErrPermission) && file == serviceFile {
 		advice = "use sudo; if the service cannot read it, run sudo requorum init"
 	}
 	return Problem{File: file, What: "cannot read the configuration: " + err.Error(), Advice: advice}
@@ -115,6 +118,9 @@ func parse(file string, data []byte, lookup func(string) (string, bool), how str
 	}
 	root, p := document(file, data)
 	if p != nil {
+		if unquoted := findUnquotedSchedules(file, data); unquoted != nil {
+			return nil, unquoted
+		}
 		if odd := findOddCharacter(file, data); odd != nil {
 			p = odd
 		}
@@ -142,6 +148,7 @@ func decode(r *reader, root *yaml.Node) (*Config, error) {
 	c := &Config{File: r.file, source: root}
 	r.decode(root, c)
 	c.at, c.bad, c.absent = r.at, r.bad, r.absent
+	c.Misplaced, c.Warnings = r.misplaced, slices.Clone(r.misplaced)
 	c.derive()
 	problems := append(r.problems, slices.DeleteFunc(c.check(), func(p Problem) bool {
 		return r.strictness == tolerant && serviceKey.MatchString(p.Key)
@@ -216,6 +223,10 @@ func fits(n *yaml.Node, room *int) bool {
 
 // derive sets names, and defaults that depend on other keys.
 func (c *Config) derive() {
+	if _, written := c.at["spool_dir"]; !written {
+		c.SpoolDir = Path(defaultSpool(c.File, string(c.SpoolDir)))
+	}
+
 	for name, st := range c.Stores {
 		st.Name = name
 	}

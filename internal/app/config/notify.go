@@ -47,7 +47,7 @@ type SecretURL struct {
 // Read returns the URL. It reads the file each time, so that a changed URL is used immediately.
 func (s SecretURL) Read() (string, error) {
 	secret, err := setting.SecretOr(s.URL, s.URLFile)
-	return secret.Reveal(), err
+	return strings.TrimSpace(secret.Reveal()), err
 }
 
 // Webhook is a URL that messages are posted to.

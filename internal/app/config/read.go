@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strconv"
@@ -30,6 +29,7 @@ type reader struct {
 
 	strictness strictness
 	absent     Problems // that are tolerated
+	misplaced  Problems // see [Config.Misplaced]
 }
 
 // decode fills in what to points to from a document, as far as the document is right.
@@ -195,7 +195,7 @@ func (r *reader) scalar(place, n *yaml.Node, key string, t reflect.Type) *yaml.N
 		r.addFault(place, key, expandErr)
 		return nil
 	}
-	value, err := r.convert(text, t, n.Tag == "!!int")
+	value, err := r.convert(key, text, t, n.Tag == "!!int")
 	if absent, ok := errors.AsType[absentFile](err); ok && r.strictness == tolerant {
 		r.absent = append(r.absent, Problem{File: r.file, Line: place.Line, Column: place.Column, Key: key,
 			What: absent.fault.What, Advice: absent.fault.Advice})
@@ -209,11 +209,11 @@ func (r *reader) scalar(place, n *yaml.Node, key string, t reflect.Type) *yaml.N
 }
 
 // convert returns a text as a node of the type t. number reports whether YAML read the text as a number.
-func (r *reader) convert(text string, t reflect.Type, number bool) (*yaml.Node, error) {
+func (r *reader) convert(key, text string, t reflect.Type, number bool) (*yaml.Node, error) {
 	value := &yaml.Node{Kind: yaml.ScalarNode}
 	switch {
 	case isValue(t):
-		checked, err := r.check(text, t)
+		checked, err := r.check(key, text, t)
 		value.SetString(checked)
 		return value, err
 	case t.Kind() == reflect.Bool:
@@ -240,13 +240,17 @@ func (r *reader) convert(text string, t reflect.Type, number bool) (*yaml.Node, 
 }
 
 // check validates a value with a type of its own, and returns its text. Paths are absolute then.
-func (r *reader) check(text string, t reflect.Type) (string, error) {
+func (r *reader) check(key, text string, t reflect.Type) (string, error) {
 	file := t == reflect.TypeFor[File]()
 	if file && seal.HasSecretKey(text) {
 		return "", setting.NewError("this is a secret key, not the name of a file", "write it into a file, and name that")
 	}
 	if text != "" && (file || t == reflect.TypeFor[Path]()) {
-		text = r.resolve(text)
+		path, err := r.resolve(key, text)
+		if err != nil {
+			return "", err
+		}
+		text = path
 	}
 	if file && r.file != CommandLine {
 		text = copies.In(r.dir).Choose(text)
@@ -258,14 +262,6 @@ func (r *reader) check(text string, t reflect.Type) (string, error) {
 		return text, r.checkFile(text)
 	}
 	return text, nil
-}
-
-// resolve returns an absolute path. Relative paths begin at the directory of the configuration.
-func (r *reader) resolve(p string) string {
-	if filepath.IsAbs(p) {
-		return filepath.Clean(p)
-	}
-	return filepath.Join(r.dir, p)
 }
 
 // checkFile returns an error if there is no file at a path.

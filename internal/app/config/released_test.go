@@ -14,6 +14,10 @@ import (
 // TestReleasedFilesLoad loads configurations that a released requorum reads. Each must have the values in its golden
 // file; keys that were added since may have more.
 func TestReleasedFilesLoad(t *testing.T) {
+	// Without a cache directory, the default spool is the same for all users.
+	t.Setenv("HOME", "")
+	t.Setenv("XDG_CACHE_HOME", "")
+
 	files, err := filepath.Glob("testdata/released/*.yaml")
 	if err != nil || len(files) == 0 {
 		t.Fatal("no files", err)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
 	"net"
@@ -52,7 +53,8 @@ func (s Serve) Bearer() func() (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("serve.token_file: %w", err)
 		}
-		return secret.Reveal(), nil
+		// No header ends with white space. A token must not become empty, though.
+		return cmp.Or(strings.TrimRight(secret.Reveal(), " \t\r\n"), secret.Reveal()), nil
 	}
 }
 

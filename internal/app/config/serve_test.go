@@ -3,6 +3,8 @@ package config
 import (
 	"strings"
 	"testing"
+
+	"github.com/requorum/requorum/internal/text/setting"
 )
 
 // An address that strangers can reach must not be served without TLS and a token.
@@ -36,5 +38,14 @@ func TestServeIsGuarded(t *testing.T) {
 				t.Errorf("got %v, want %q", err, c.want)
 			}
 		})
+	}
+}
+
+func TestSpaceAfterTokenAndURL(t *testing.T) {
+	if token, _ := (Serve{Token: setting.NewSecret("token ")}).Bearer()(); token != "token" {
+		t.Errorf("no caller can send the token %q", token)
+	}
+	if url, _ := (SecretURL{URL: setting.NewSecret("http://a/hook ")}).Read(); url != "http://a/hook" {
+		t.Errorf("the URL is %q", url)
 	}
 }
