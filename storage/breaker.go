@@ -118,6 +118,9 @@ func (b *breaker) Delete(ctx context.Context, key string) error {
 }
 
 func (b *breaker) List(ctx context.Context, prefix, after string) iter.Seq2[Object, error] {
+	if urgent.Is(ctx) {
+		return b.Store.List(withOtherStores(ctx), prefix, after)
+	}
 	return list(b, b.Store.List(withOtherStores(ctx), prefix, after))
 }
 

@@ -37,3 +37,27 @@ func TestRepeat(t *testing.T) {
 		}
 	}
 }
+
+// A suggested command gets the flags that it takes, once, under its own names, and never a password.
+func TestSuggestionsInheritFlags(t *testing.T) {
+	args := strings.Fields("restore-keys c --store bk --key /a --cert-key k.pem --user me:secret --identity-file id")
+	a := cli.New(args, cli.Streams{})
+	cmd, rest, err := newRoot(&wiring.Env{App: a}).Find(args)
+	if err != nil || cmd.ParseFlags(rest) != nil {
+		t.Fatal(err)
+	}
+	a.Flags = cmd.Flags()
+	a.UseFlags("c")
+
+	for text, want := range map[string]string{
+		"requorum log c shows it":   "requorum log --store bk --identity-file id c shows it",
+		"requorum lines accept c l": "requorum lines accept --store bk --key k.pem --user me c l",
+		"requorum config check":     "requorum check c --store bk --identity-file id --key k.pem --user me",
+
+		"requorum runs c, or requorum list c --store bk": "requorum runs --store bk c, or requorum list c --store bk",
+	} {
+		if got := a.CompleteCommands(text); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

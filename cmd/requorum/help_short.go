@@ -31,6 +31,7 @@ To begin:
   init          Write the configuration, and take the first backup
 
 With one cluster, its name is optional, except for commands such as restore and rollback.
+Without a configuration, name the backups with --store DIR or --store s3://BUCKET.
 Add --plan to see what a command would change, -v for every step, or -o json for scripts.
 
 More:

@@ -148,13 +148,17 @@ func (f Flags) clusterNode(stores, retention *yaml.Node) *yaml.Node {
 
 // retentionNode returns the rules of Keep. The decoder checks their names and values.
 func (f Flags) retentionNode() (*yaml.Node, Problems) {
-	retention := mapping()
+	retention, seen := mapping(), map[string]bool{}
 	for _, rule := range f.Keep {
 		name, value, _ := strings.Cut(strings.TrimSpace(rule), "=")
 		if name == "" || value == "" {
 			return nil, Problems{{File: CommandLine, Key: "--keep", What: quote(rule) + " is no rule",
 				Advice: "write rules such as hourly=48,daily=14, or last=10, or within=30d"}}
 		}
+		if seen[name] {
+			return nil, Problems{{File: CommandLine, Key: "--keep", What: quote(name) + " is given twice"}}
+		}
+		seen[name] = true
 
 		node := text(value)
 		if _, err := strconv.Atoi(value); err == nil {

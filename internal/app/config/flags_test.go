@@ -52,6 +52,7 @@ func TestFromFlags(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	c.Clusters["dcs"].flagStore = "" // which is no setting
 	sameCluster(t, c, again, "dcs")
 }
 
@@ -89,6 +90,13 @@ func TestFromFlagsNamesFlags(t *testing.T) {
 		{Flags{Stores: []string{"file://x/y"}}, "three slashes"},
 		{Flags{Stores: []string{"/mnt/x"}}, "is no store's URL"},
 		{Flags{Stores: []string{"file:///x", "file:///x/"}}, "are the same place"},
+		{Flags{Stores: []string{"file:///x"}, Keep: []string{"5"}}, `--keep: "5" is no rule`},
+		{Flags{Stores: []string{"file:///x"}, Keep: []string{"daily="}}, `is no rule`},
+		{Flags{Stores: []string{"file:///x"}, Keep: []string{"dayly=3"}}, `did you mean daily?`},
+		{Flags{Stores: []string{"file:///x"}, Keep: []string{"last=x"}}, `--keep last: "x" is not a number`},
+		{Flags{Stores: []string{"file:///x"}, Keep: []string{"last=0"}}, `--keep: no rule keeps anything`},
+		{Flags{Stores: []string{"file:///x"}, Keep: []string{"last=1", "last=2"}}, `given twice`},
+		{Flags{Stores: []string{"file:///x"}, Schedules: []string{"often"}}, `command line: --schedule: `},
 	} {
 		_, err := FromFlags(c.flags)
 		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "abc@") {
@@ -104,5 +112,23 @@ func TestParseStoreURL(t *testing.T) {
 	}
 	if _, err := ParseStoreURL("gs://b"); err == nil {
 		t.Error("an unknown scheme is taken")
+	}
+}
+
+// Two services of one user share a spool, and both clusters are called default. Neither may send the other's changes.
+func TestQueuesOfFlagsStayApart(t *testing.T) {
+	seen := map[string]bool{DefaultCluster: true} // the queue of a configured cluster
+	for _, f := range []Flags{
+		{Stores: []string{"file:///a"}}, {Stores: []string{"file:///b"}}, {Stores: []string{"file:///a"}, Path: "p"},
+	} {
+		c, err := FromFlags(f)
+		if err != nil {
+			t.Fatal(err)
+		}
+		name := c.Clusters[DefaultCluster].QueueName()
+		if seen[name] {
+			t.Errorf("%+v shares the queue %s", f, name)
+		}
+		seen[name] = true
 	}
 }

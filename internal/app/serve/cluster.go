@@ -42,6 +42,9 @@ type Cluster struct {
 	Observed func(health.Observation)
 	// Take takes a backup under the id of a run, unless a restore holds the cluster.
 	Take func(ctx context.Context, log *slog.Logger, run string) (backup.Result, error)
+	// Guard is asked before each backup and each expiry, and can be nil. A refusal prevents both. Any other error
+	// prevents only the expiry, because one store that fails must not stop the backups to another.
+	Guard func(context.Context) error
 	// ExpireOptions returns the options of retention in a repository.
 	ExpireOptions func(*repository.Repository) backup.ExpireOptions
 	// Defrag is [defrag.RunScheduled].

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/etcd/cluster"
@@ -68,8 +69,20 @@ func (c clusterWork) jobs() (map[daemon.Kind]daemon.Job, error) {
 	return jobs, nil
 }
 
+// askGuard returns the error of [Cluster.Guard], if there is one.
+func (c clusterWork) askGuard(ctx context.Context) error {
+	if c.Guard == nil {
+		return nil
+	}
+	return c.Guard(ctx)
+}
+
 // snapshot takes a backup.
 func (c clusterWork) snapshot(ctx context.Context, log *slog.Logger, run string) (daemon.Report, error) {
+	if err := c.askGuard(ctx); errors.As(err, new(agents.Refusal)) {
+		return daemon.Report{}, err
+	}
+
 	result, err := c.Take(cache.Allow(ctx), log, run)
 	return daemon.Report{Backup: result.ID, Time: result.Time, Bytes: result.Data.Bytes,
 		StoredBytes: result.Data.StoredBytes, Keys: result.Keys,
@@ -78,6 +91,10 @@ func (c clusterWork) snapshot(ctx context.Context, log *slog.Logger, run string)
 
 // expire applies the retention.
 func (c clusterWork) expire(ctx context.Context, log *slog.Logger, run string) (daemon.Report, error) {
+	if err := c.askGuard(ctx); err != nil {
+		return daemon.Report{}, err
+	}
+
 	o := c.ExpireOptions(c.Repository.Logging(log))
 	o.ID, o.Log = run, log
 	policy, _ := c.Config.Policy()

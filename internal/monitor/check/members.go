@@ -139,8 +139,12 @@ func (t Target) observeListed(ctx context.Context, client *cluster.Client,
 	}
 	endpoints := client.Endpoints()
 	here := slices.ContainsFunc(endpoints, loopback.URL)
+	isAsked := func(u string) bool { // by default, etcd advertises localhost, and clients ask 127.0.0.1
+		return slices.Contains(endpoints, u) ||
+			slices.Contains(endpoints, strings.Replace(u, "//localhost:", "//127.0.0.1:", 1))
+	}
 	for _, m := range manifest.Members {
-		if slices.ContainsFunc(m.ClientURLs, func(u string) bool { return slices.Contains(endpoints, u) }) {
+		if slices.ContainsFunc(m.ClientURLs, isAsked) {
 			continue
 		}
 		// On this machine another etcd may have the port of a member that is elsewhere.

@@ -5,7 +5,7 @@ import "context"
 
 type key struct{}
 
-// Mark returns a context whose uploads pass an open circuit breaker.
+// Mark returns a context whose uploads and listings pass an open circuit breaker.
 func Mark(ctx context.Context) context.Context { return context.WithValue(ctx, key{}, true) }
 
 // Is reports whether ctx is marked.

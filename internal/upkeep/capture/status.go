@@ -29,6 +29,8 @@ type destination struct {
 	changes.Store
 	wake chan struct{} // wakes its uploader; closed after the last segment
 
+	takesPlain bool // see refusePlain; only its uploader uses this
+
 	// The mutex of the capture guards these.
 	taken     catalog.Moment // the last revision that it should have, and until when the cluster had no later one
 	lacks     error          // why a restore from it may not reach that revision, or nil

@@ -73,7 +73,16 @@ func (c *capture) upload(ctx context.Context, to *destination, isEnding func() b
 			if isEnding() {
 				sending = urgent.Mark(ctx)
 			}
-			err = c.queue.send(sending, to.Store, b)
+
+			err = c.refusePlain(sending, to)
+			if errors.Is(err, errPlain) {
+				c.withhold(ctx, to, b, err)
+				continue
+			}
+			if err == nil {
+				err = c.queue.send(sending, to.Store, b)
+			}
+
 			c.noteUpload(to, b, err)
 			if err == nil {
 				c.note.advance(b[len(b)-1])

@@ -57,7 +57,7 @@ func runBackup(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, na
 	dryRun bool) error {
 	t, err := env.TargetOr(&from, name)
 	if err == nil {
-		err = refuseUnencryptedFlags(env.App, &from, name)
+		err = wiring.RefuseUnencryptedFlags(t, name)
 	}
 	if err != nil {
 		return err
@@ -144,21 +144,6 @@ func backupDryRun(ctx context.Context, t *wiring.Target) error {
 	}
 	for _, r := range rejected {
 		t.PrintNote("  not %s at %s: %s", r.Name, r.Endpoint, r.Why)
-	}
-	return nil
-}
-
-// refuseUnencryptedFlags rejects an unencrypted backup from flags if the configuration sets recipients for the cluster.
-func refuseUnencryptedFlags(a *cli.App, from *wiring.SourceFlags, name string) error {
-	if !from.Given() || len(from.Recipients) > 0 {
-		return nil
-	}
-	cfg := a.ReadableConfig()
-	for _, cl := range cfg.Sorted() {
-		if (name == "" || name == cl.Name) && len(cl.Recipients) > 0 {
-			return cli.Usage("%s encrypts the backups of %s, and does not count beside --endpoints and --store: leave "+
-				"these out, or give --recipient too", cfg.File, cl.Name)
-		}
 	}
 	return nil
 }

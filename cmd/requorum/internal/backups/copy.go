@@ -19,6 +19,7 @@ import (
 )
 
 func NewCopyCommand(env *wiring.Env) *cobra.Command {
+	from := wiring.SourceFlags{IsWriter: true}
 	var to string
 	var dryRun bool
 	cmd := &cobra.Command{
@@ -27,7 +28,9 @@ func NewCopyCommand(env *wiring.Env) *cobra.Command {
 		Long: `Copies the backups that STORE lacks, and checks them on the way. It does not decrypt them. A protected
 backup is protected in STORE too. After an interruption, the same command continues.`,
 		Args: env.ExactArgs("CLUSTER"),
-		RunE: func(cmd *cobra.Command, args []string) error { return runCopy(cmd.Context(), env, args[0], to, dryRun) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runCopy(cmd.Context(), env, &from, args[0], to, dryRun)
+		},
 	}
 	cmd.Flags().StringVar(&to, "to", "", "the `STORE`, by its name in the configuration")
 	cli.AddPlan(cmd, &dryRun, "say what would be copied")
@@ -39,11 +42,12 @@ backup is protected in STORE too. After an interruption, the same command contin
 		}
 		return cl.Stores, cobra.ShellCompDirectiveNoFileComp
 	})
+	from.AddStores(cmd)
 	return cmd
 }
 
-func runCopy(ctx context.Context, env *wiring.Env, name, to string, dryRun bool) error {
-	t, err := env.Target(name)
+func runCopy(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, name, to string, dryRun bool) error {
+	t, err := env.TargetOr(from, name)
 	if err != nil {
 		return err
 	}

@@ -28,6 +28,7 @@ type expireFlags struct {
 }
 
 func NewExpireCommand(env *wiring.Env) *cobra.Command {
+	from := wiring.SourceFlags{IsWriter: true}
 	var f expireFlags
 	cmd := &cobra.Command{
 		Use:        "expire [CLUSTER]",
@@ -42,10 +43,12 @@ in the future, a retention that gives up more than half of the backups, most bac
 verification, or the last backup before a loss of more than half of the keys would be given up.
 
 It also removes the records of runs after 90 days. These stay: records of restores and drills, the newest of
-each kind and result, and all since the newest backup.`,
+each kind and result, and all since the newest backup.
+
+With --store, --keep is the retention. Backups that are signed or come from a configuration file are refused.`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runExpire(cmd.Context(), env, strings.Join(args, ""), f)
+			return runExpire(cmd.Context(), env, &from, strings.Join(args, ""), f)
 		},
 	}
 	cli.AddPlan(cmd, &f.dryRun, "show why each backup stays or goes, and delete nothing")
@@ -53,11 +56,13 @@ each kind and result, and all since the newest backup.`,
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask before --now deletes")
 	cmd.Flags().BoolVar(&f.acceptUnusual, "accept-unusual", false,
 		"continue although something looks like a mistake; --dry-run shows what")
+	from.AddEndpoints(cmd)
+	from.AddKeep(cmd)
 	return cmd
 }
 
-func runExpire(ctx context.Context, env *wiring.Env, name string, f expireFlags) error {
-	t, err := env.Target(name)
+func runExpire(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, name string, f expireFlags) error {
+	t, err := env.TargetOr(from, name)
 	if err != nil {
 		return err
 	}
@@ -65,10 +70,20 @@ func runExpire(ctx context.Context, env *wiring.Env, name string, f expireFlags)
 	if err != nil {
 		return err
 	}
+	if err := wiring.RefuseConfigured(ctx, t, repo, new(expiry.Owner)); err != nil {
+		return err
+	}
+	if others := t.AdviseOtherClusters(ctx); others != "" {
+		return cli.Usage("there is no backup of %s; %s", t.Cluster.Name, others)
+	}
+
 	o := ExpireOptions(t, repo)
 	o.Log, o.AcceptUnusual = env.Log(), f.acceptUnusual
 	policy, configured := t.Cluster.Policy()
-	if !configured {
+	switch {
+	case !configured && t.IsByFlags():
+		env.PrintNote("without --keep, every backup of %s is kept", t.Cluster.Name)
+	case !configured:
 		env.PrintNote("cluster %s has no retention: every backup is kept", t.Cluster.Name)
 	}
 	if f.atOnce {

@@ -16,6 +16,7 @@ import (
 )
 
 func NewImportCommand(env *wiring.Env) *cobra.Command {
+	from := wiring.SourceFlags{IsWriter: true}
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "import [CLUSTER] FILE",
@@ -26,15 +27,18 @@ retention deletes the backup until "requorum keep --release" releases it. For re
 another program, use backup --from-file.`,
 		Args: env.ExactArgs("CLUSTER", "FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runImport(cmd.Context(), env, args[0], args[1], dryRun)
+			return runImport(cmd.Context(), env, &from, args[0], args[1], dryRun)
 		},
 	}
 	cli.AddPlan(cmd, &dryRun, "only check the file")
+	from.AddStores(cmd)
+	from.AddRecipients(cmd)
+	from.AddSpool(cmd)
 	return cmd
 }
 
-func runImport(ctx context.Context, env *wiring.Env, name, path string, dryRun bool) error {
-	t, err := env.Target(name)
+func runImport(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, name, path string, dryRun bool) error {
+	t, err := env.TargetOr(from, name)
 	if err != nil {
 		return err
 	}
@@ -56,6 +60,12 @@ func runImport(ctx context.Context, env *wiring.Env, name, path string, dryRun b
 			catalog.Count(report.Keys, "key"), strings.Join(t.Cluster.Stores, ", "))
 		return nil
 	}
+	if t.IsByFlags() {
+		if err := wiring.RefusePlainByFlags(ctx, t, o.Repository, name); err != nil {
+			return err
+		}
+	}
+
 	result, err := backup.Import(ctx, path, o)
 	env.Reporter.Close()
 	if result.ID != "" {

@@ -17,6 +17,7 @@ import (
 )
 
 func NewKeepCommand(env *wiring.Env) *cobra.Command {
+	from := wiring.SourceFlags{IsWriter: true}
 	var release bool
 	cmd := &cobra.Command{
 		Use:   "keep [CLUSTER] ID",
@@ -27,10 +28,11 @@ Imported backups are protected without this command. Releasing the last backup b
 that loss.`,
 		Args: env.ExactArgs("CLUSTER", "ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runKeep(cmd.Context(), env, args[0], args[1], release)
+			return runKeep(cmd.Context(), env, &from, args[0], args[1], release)
 		},
 	}
 	cmd.Flags().BoolVar(&release, "release", false, "end the protection: the retention decides about the backup again")
+	from.AddStores(cmd)
 	return cmd
 }
 
@@ -41,8 +43,8 @@ type kept struct {
 	Protected bool   `json:"protected"`
 }
 
-func runKeep(ctx context.Context, env *wiring.Env, name, ref string, release bool) error {
-	t, err := env.Target(name)
+func runKeep(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, name, ref string, release bool) error {
+	t, err := env.TargetOr(from, name)
 	if err != nil {
 		return err
 	}

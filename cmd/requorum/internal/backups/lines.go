@@ -15,6 +15,7 @@ import (
 )
 
 func NewLinesCommand(env *wiring.Env) *cobra.Command {
+	var from wiring.SourceFlags
 	cmd := &cobra.Command{
 		Use:   "lines [CLUSTER]",
 		Short: "Histories of a cluster, and which are confirmed",
@@ -23,19 +24,16 @@ addresses, its line is unconfirmed: it may be another cluster whose configuratio
 an etcd that was started empty in the place of a cluster with backups. The backups of such a line are restored
 only by their ids, and nothing is expired because of it, until "requorum lines accept" confirms it.`,
 		Args: env.ExactArgs("CLUSTER"),
-		RunE: func(cmd *cobra.Command, args []string) error { return runLines(cmd.Context(), env, args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error { return runLines(cmd.Context(), env, &from, args[0]) },
 	}
-	cmd.AddCommand(&cobra.Command{
+	cmd.AddCommand(defineChange(env, check.Target.AcceptLine, &cobra.Command{
 		Use:   "accept CLUSTER LINE",
 		Short: "Confirm that a line is a history of this cluster",
-		Args:  env.ExactArgs("CLUSTER", "LINE"),
-		RunE:  changeLine(env, check.Target.AcceptLine),
-	}, &cobra.Command{
+	}), defineChange(env, check.Target.WithdrawLine, &cobra.Command{
 		Use:   "withdraw CLUSTER LINE",
 		Short: "Undo the confirmation of a line",
-		Args:  env.ExactArgs("CLUSTER", "LINE"),
-		RunE:  changeLine(env, check.Target.WithdrawLine),
-	})
+	}))
+	from.AddStores(cmd)
 	return cmd
 }
 
@@ -50,8 +48,8 @@ type knownLine struct {
 	Reason    string    `json:"reason"`
 }
 
-func runLines(ctx context.Context, env *wiring.Env, name string) error {
-	t, err := env.Target(name)
+func runLines(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, name string) error {
+	t, err := env.TargetOr(from, name)
 	if err != nil {
 		return err
 	}
@@ -86,11 +84,15 @@ func runLines(ctx context.Context, env *wiring.Env, name string) error {
 	return err
 }
 
-// changeLine returns the function of a command with the arguments CLUSTER and LINE.
-func changeLine(env *wiring.Env,
-	change func(check.Target, context.Context, string) (string, error)) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, args []string) error {
-		t, err := env.Target(args[0])
+// defineChange completes a command with the arguments CLUSTER and LINE.
+func defineChange(env *wiring.Env, change func(check.Target, context.Context, string) (string, error),
+	cmd *cobra.Command) *cobra.Command {
+	var from wiring.SourceFlags
+	from.AddEndpoints(cmd)
+
+	cmd.Args = env.ExactArgs("CLUSTER", "LINE")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		t, err := env.TargetOr(&from, args[0])
 		if err != nil {
 			return err
 		}
@@ -104,4 +106,5 @@ func changeLine(env *wiring.Env,
 		}
 		return err
 	}
+	return cmd
 }

@@ -24,7 +24,7 @@ var (
 
 // CompleteCommands gives the commands in a message the -c of this call, or the flags that replace it.
 func (a *App) CompleteCommands(text string) string {
-	hasNothingToAdd := a.ConfigFile == "" && a.inherited == nil
+	hasNothingToAdd := a.ConfigFile == "" && !a.UsesFlags()
 	isSynopsis := strings.Contains(text, " [flags]")
 	if hasNothingToAdd || isSynopsis {
 		return text

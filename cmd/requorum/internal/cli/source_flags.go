@@ -84,6 +84,9 @@ func (a *App) UseFlags(cluster string) {
 	visit(a.root)
 }
 
+// UsesFlags reports whether UseFlags was called.
+func (a *App) UsesFlags() bool { return a.inherited != nil }
+
 // inheritFlags returns those of the given flags that another command takes, --store first.
 func inheritFlags(given, taken map[string]*pflag.Flag) []advice.Flag {
 	if given["store"] == nil || taken["store"] == nil {
@@ -121,7 +124,7 @@ func FlagsOf(name string, f *pflag.Flag) []advice.Flag {
 
 // WithSource returns a suggested command with the flags that describe the cluster of this call, if there are any.
 func (a *App) WithSource(c advice.Command) advice.Command {
-	if a.inherited == nil {
+	if !a.UsesFlags() {
 		return c
 	}
 

@@ -2,6 +2,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/recovery/summary"
+	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -31,6 +33,7 @@ type drillFlags struct {
 }
 
 func NewDrillCommand(env *wiring.Env) *cobra.Command {
+	var from wiring.SourceFlags
 	var f drillFlags
 	cmd := &cobra.Command{
 		Use:   "drill [CLUSTER]",
@@ -42,7 +45,7 @@ cluster; only --compare reads its keys. The report is stored beside the backups,
 signed if drill_signing_key_file is configured.
 
 Afterwards the drill asks the real hosts and clients, as config check does, whether a restore would work today. If it
-would not, or if an objective was missed, the exit code is 3.
+would not, or if an objective was missed, the exit code is 3. With --store, it asks no hosts and clients.
 
 With capture, the drill also applies the captured changes and checks them as verify does. For the RPO, it asks the
 running cluster whether it has more.
@@ -51,7 +54,7 @@ With --live, the drill runs on the real members of a cluster that has "live_dril
 stops etcd, restores the cluster from that backup and the later writes in a member's raft log, and waits for the real
 agents. Patroni's failsafe mode keeps PostgreSQL up meanwhile. Watches and leases end. The old data dirs are kept.`,
 		Args: env.ExactArgs("CLUSTER"),
-		RunE: func(cmd *cobra.Command, args []string) error { return runDrill(cmd.Context(), env, args[0], f) },
+		RunE: func(cmd *cobra.Command, args []string) error { return runDrill(cmd.Context(), env, &from, args[0], f) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.at, "at", "",
@@ -64,11 +67,14 @@ agents. Patroni's failsafe mode keeps PostgreSQL up meanwhile. Watches and lease
 		"when asked")
 	cli.AddPlan(cmd, &f.dryRun, "show what would be done and change nothing")
 	flags.StringVar(&f.page, "html", "", "also write the page to `FILE`")
+	from.AddCluster(cmd)
 	return cmd
 }
 
-func runDrill(ctx context.Context, env *wiring.Env, name string, f drillFlags) error {
+func runDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, name string, f drillFlags) error {
 	switch {
+	case f.live && from.Given():
+		return cli.Usage("--live needs a configuration with the members: leave --store out")
 	case f.live && (f.at != "" || f.compare):
 		return cli.Usage("--live takes a backup of its own and restores that: without --at and --compare")
 	case f.lostAt != "" && (f.live || f.at != ""):
@@ -83,13 +89,18 @@ func runDrill(ctx context.Context, env *wiring.Env, name string, f drillFlags) e
 	if err != nil {
 		return err
 	}
-	t, err := env.Target(name)
+	t, err := env.TargetOr(from, name)
 	if err != nil {
 		return err
 	}
 	if err := checkDrillable(t); err != nil {
 		return err
 	}
+	if err := checkStoredByFlags(ctx, t, f); err != nil {
+		return err
+	}
+	wiring.DetectCapture(ctx, t)
+
 	if t.Progress = t.Reporter; !t.IsDetailed() && !t.Quiet {
 		t.Progress = summary.Drill{Writer: &summary.Writer{Reporter: t.Reporter, Out: t.Prose(t.Err)}}
 	}
@@ -142,6 +153,38 @@ func checkDrillable(t *wiring.Target) error {
 	if len(t.Cluster.Recipients) > 0 && t.Cluster.IdentityFile == "" {
 		return cli.Usage("cluster %s: a drill cannot read the encrypted backups, because there is no identity_file: "+
 			"add it, or run the drill on a machine that has the key", t.Cluster.Name)
+	}
+	return nil
+}
+
+// checkStoredByFlags returns an error if flags name no backups, or lack their key. A mistake on the command line must
+// not store the report of a failed drill.
+func checkStoredByFlags(ctx context.Context, t *wiring.Target, f drillFlags) error {
+	if !t.IsByFlags() {
+		return nil
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return err
+	}
+
+	backups, unlisted := repo.Marked(ctx)
+	if len(backups) == 0 {
+		missing := fmt.Errorf("%w: there is no backup of %s", catalog.ErrNothingToRestore, t.Cluster.Name)
+		return t.AddOtherClusters(ctx, cmp.Or(unlisted, missing))
+	}
+
+	chosen, _, err := repo.Find(ctx, cmp.Or(f.at, "latest"), cli.Now())
+	if err != nil || !chosen.Encrypted {
+		return nil // the drill finds states that are no backup
+	}
+	ids, err := t.Identities()
+	if err != nil {
+		return err
+	}
+	m, err := repo.Manifest(ctx, chosen)
+	if isWrongKey := err == nil && !seal.Fits(ids, m.Recipients); len(ids) == 0 || isWrongKey {
+		return fmt.Errorf("%w: backup %s needs its key as --identity-file", seal.ErrCannotDecrypt, chosen.ID)
 	}
 	return nil
 }
@@ -207,6 +250,10 @@ const warnPatience = 5 * time.Second
 
 // warnOfOtherClusters warns before a drill if the newest backup may be of another cluster than the running one.
 func warnOfOtherClusters(ctx context.Context, t *wiring.Target) {
+	if t.HasDefaultEndpoint { // no one has said that the cluster runs on this machine
+		return
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, warnPatience)
 	defer cancel()
 	repo, err := t.Repository(ctx)

@@ -46,10 +46,13 @@ func drillCommon(ctx context.Context, t *wiring.Target, how, id string) (drills.
 		By:       drills.Starter{User: wiring.Username(), Host: wiring.Hostname(), How: how},
 		Versions: drills.Versions{Requorum: v.Version, Commit: v.Commit, Etcd: apiversion.Version, Platform: v.Target},
 		Advise:   cli.AdviceIn, Code: func(err error) int { return cli.ExitCode(err, 0) }, Log: t.Log(),
-		Readiness: t.Readiness,
 	}
-	if how == "schedule" {
+	switch {
+	case t.IsByFlags(): // they name no hosts and clients, and must not replace the stored answer of a configuration
+	case how == "schedule":
 		c.Readiness = t.ScheduledReadiness
+	default:
+		c.Readiness = t.Readiness
 	}
 	if t.Cluster.DrillSigning != "" {
 		if c.Signer, err = drills.ReadSigner(string(t.Cluster.DrillSigning)); err != nil {
@@ -83,7 +86,8 @@ func drillOptions(ctx context.Context, t *wiring.Target, f drillFlags, how, id s
 	o := drills.Options{
 		Common: common, At: f.at, QuotaBytes: int64(t.Cluster.Thresholds.Quota), Dir: string(t.Config.SpoolDir),
 		Restore: restore.Options{
-			Owner: wiring.RunOwner(), Predict: trial.Predict, Replay: embedded.Replay, Command: t.Command(),
+			Owner: wiring.RunOwner(), Predict: trial.Predict, Replay: embedded.Replay,
+			Command:      cmp.Or(t.Command(), "requorum"),
 			Version:      t.Build.Version,
 			AgentOptions: agents.Options{KeepPrefixes: wiring.Prefixes(t.Cluster.KeepLeased)},
 		},

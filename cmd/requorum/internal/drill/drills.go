@@ -30,21 +30,25 @@ type clusterDrills struct {
 }
 
 func NewDrillsCommand(env *wiring.Env) *cobra.Command {
+	var from wiring.SourceFlags
 	var count int
 	cmd := &cobra.Command{
 		Use:   "drills [CLUSTER]",
 		Short: "Past drills and trends, and when the next is due",
 		Args:  cli.MaxArgs(1),
-		RunE:  func(cmd *cobra.Command, args []string) error { return runDrills(cmd.Context(), env, args, count) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runDrills(cmd.Context(), env, &from, args, count)
+		},
 	}
 	cmd.Flags().IntVar(&count, "last", 20, "how many to show of each cluster")
 	cmd.AddCommand(newDrillsShowCommand(env), newDrillsQuarterCommand(env), newDrillsVerifyCommand(env),
 		newDrillsExportCommand(env))
+	from.AddStores(cmd)
 	return cmd
 }
 
-func runDrills(ctx context.Context, env *wiring.Env, args []string, count int) error {
-	targets, err := env.Targets(&wiring.SourceFlags{}, args)
+func runDrills(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, args []string, count int) error {
+	targets, err := env.Targets(from, args)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 )
 
 func newDrillsExportCommand(env *wiring.Env) *cobra.Command {
+	var from wiring.SourceFlags
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "export [CLUSTER] [DRILL]",
@@ -23,16 +24,17 @@ func newDrillsExportCommand(env *wiring.Env) *cobra.Command {
 names as in the store.`,
 		Args: env.ClusterAndOptional,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return exportDrill(cmd.Context(), env, args, dir)
+			return exportDrill(cmd.Context(), env, &from, args, dir)
 		},
 	}
 	cmd.Flags().StringVarP(&dir, "directory", "d", ".", "`DIR` to write to")
+	from.AddStores(cmd)
 	return cmd
 }
 
 // exportDrill writes the files of a report to dir, and prints their paths.
-func exportDrill(ctx context.Context, env *wiring.Env, args []string, dir string) error {
-	t, err := env.Target(args[0])
+func exportDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, args []string, dir string) error {
+	t, err := env.TargetOr(from, args[0])
 	if err != nil {
 		return err
 	}

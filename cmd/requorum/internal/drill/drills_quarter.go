@@ -19,6 +19,7 @@ import (
 )
 
 func newDrillsQuarterCommand(env *wiring.Env) *cobra.Command {
+	var from wiring.SourceFlags
 	var page string
 	cmd := &cobra.Command{
 		Use:   "quarter [QUARTER]",
@@ -37,19 +38,20 @@ Exit code 3 if a store does not answer. The clusters whose drills are unknown fo
 			if len(args) == 1 {
 				name = args[0]
 			}
-			return drillsOfQuarter(cmd.Context(), env, name, page)
+			return drillsOfQuarter(cmd.Context(), env, &from, name, page)
 		},
 	}
 	cmd.Flags().StringVar(&page, "html", "", "write the summary as a page to `FILE`")
+	from.AddStores(cmd)
 	return cmd
 }
 
-func drillsOfQuarter(ctx context.Context, env *wiring.Env, name, page string) error {
+func drillsOfQuarter(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, name, page string) error {
 	quarter, err := drills.ParseQuarter(name, cli.Now())
 	if err != nil {
 		return cli.Usage("%v", err)
 	}
-	targets, err := env.Targets(&wiring.SourceFlags{}, nil)
+	targets, err := env.Targets(from, nil)
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,7 @@ import (
 )
 
 func newDrillsShowCommand(env *wiring.Env) *cobra.Command {
+	var from wiring.SourceFlags
 	var page string
 	cmd := &cobra.Command{
 		Use:   "show DRILL",
@@ -27,10 +28,11 @@ func newDrillsShowCommand(env *wiring.Env) *cobra.Command {
 or latest. With --html it also writes the page of the report, for a browser.`,
 		Args: env.ExactArgs("DRILL"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return showStoredDrill(cmd.Context(), env, args[0], page)
+			return showStoredDrill(cmd.Context(), env, &from, args[0], page)
 		},
 	}
 	cmd.Flags().StringVar(&page, "html", "", "write the page to `FILE`")
+	from.AddStores(cmd)
 	return cmd
 }
 
@@ -56,8 +58,8 @@ func storedDrills(ctx context.Context, t *wiring.Target) ([]storedDrill, error) 
 }
 
 // findDrill returns the drill of any cluster to which ref refers. An error of a store counts only if no drill is found.
-func findDrill(ctx context.Context, env *wiring.Env, ref string) (storedDrill, error) {
-	targets, err := env.Targets(&wiring.SourceFlags{}, nil)
+func findDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ref string) (storedDrill, error) {
+	targets, err := env.Targets(from, nil)
 	if err != nil {
 		return storedDrill{}, err
 	}
@@ -74,8 +76,8 @@ func findDrill(ctx context.Context, env *wiring.Env, ref string) (storedDrill, e
 	return one, err
 }
 
-func showStoredDrill(ctx context.Context, env *wiring.Env, ref, page string) error {
-	d, err := findDrill(ctx, env, ref)
+func showStoredDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ref, page string) error {
+	d, err := findDrill(ctx, env, from, ref)
 	if err != nil {
 		return err
 	}

@@ -29,6 +29,7 @@ var checkCodes = map[problem.Severity]int{
 }
 
 func NewCheckCommand(env *wiring.Env) *cobra.Command {
+	var from wiring.SourceFlags
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:        "check [CLUSTER]",
@@ -38,21 +39,22 @@ func NewCheckCommand(env *wiring.Env) *cobra.Command {
 		Long: `For people and for monitoring systems. It only reads, and writes a summary line first. The exit code is
 0 ok, 1 warning, 2 critical, 3 unknown. "requorum status" is the same command.`,
 		Args: cli.MaxArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return runCheck(cmd.Context(), env, args, wait) },
+		RunE: func(cmd *cobra.Command, args []string) error { return runCheck(cmd.Context(), env, &from, args, wait) },
 	}
 	cmd.Flags().DurationVar(&wait, "wait", 30*time.Second,
 		"how long to watch agents until they are seen renewing their leases, which most do every third of the TTL; 0 "+
 			"leaves them out")
+	from.AddCluster(cmd)
 	return cmd
 }
 
-func runCheck(ctx context.Context, env *wiring.Env, args []string, wait time.Duration) error {
+func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, args []string, wait time.Duration) error {
 	name := ""
 	if len(args) == 1 {
 		name = args[0]
 	}
 	env.ReportsDisks = true
-	t, err := env.Target(name)
+	t, err := env.TargetOr(from, name)
 	if err != nil {
 		return err
 	}
@@ -65,10 +67,13 @@ func runCheck(ctx context.Context, env *wiring.Env, args []string, wait time.Dur
 	ctx, end := wiring.WaitOnce(ctx)
 	defer end()
 	wiring.AskAhead(ctx, t)
+	wiring.DetectCapture(ctx, t)
 	c, err := check.Run(ctx, t.CheckTarget(), wait)
 	if err != nil {
 		return err
 	}
+	completeAdvice(t, c.Problems)
+
 	if env.JSON() {
 		if err := env.PrintJSON(c); err != nil {
 			return err
@@ -80,6 +85,23 @@ func runCheck(ctx context.Context, env *wiring.Env, args []string, wait time.Dur
 		return cli.CodeError{Code: code}
 	}
 	return nil
+}
+
+// completeAdvice gives the suggested commands the flags that describe the cluster, if there are any.
+func completeAdvice(t *wiring.Target, problems []check.Entry) {
+	if !t.IsByFlags() {
+		return
+	}
+
+	for i := range problems {
+		p := &problems[i]
+		if p.Offer == nil {
+			p.Advice = t.CompleteCommands(p.Advice)
+			continue
+		}
+		p.Offer, p.Brief = p.Offer.Map(t.WithSource), p.Brief.Map(t.WithSource)
+		p.Advice = p.Offer.Sentence()
+	}
 }
 
 // showCheck prints a result. hasTimer means that a problem would report an old answer about readiness.
@@ -101,9 +123,7 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 	}
 	word := strings.ToUpper(cmp.Or(string(c.Worst()), "ok"))
 	problems := catalog.Count(len(c.Problems), "problem")
-	if c.Readiness == nil {
-		problems += "; readiness not known"
-	} else if untried := c.Readiness.DescribeUntried(cli.Now(), hasTimer); untried != "" {
+	if untried := describeUntried(a, c, hasTimer); untried != "" {
 		problems += "; " + untried
 	}
 	if len(c.UnseenParts) > 0 {
@@ -121,7 +141,7 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 	if c.Unseen != "" {
 		safetext.Linef(out, "not seen: %s", c.Unseen)
 	}
-	if r := c.Readiness; r != nil {
+	if r := c.Readiness; r != nil && !a.UsesFlags() {
 		safetext.Linef(out, "readiness: %s", r.Describe(cli.Now()))
 	}
 	for _, m := range c.Members {
@@ -139,6 +159,14 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 		}
 	}
 	showAgents(a, c.Agents)
+}
+
+// describeUntried returns which parts of a restore were not tried, or "". Only a configuration can try them.
+func describeUntried(a *cli.App, c *check.Result, hasTimer bool) string {
+	if c.Readiness == nil || a.UsesFlags() {
+		return "readiness not known"
+	}
+	return c.Readiness.DescribeUntried(cli.Now(), hasTimer)
 }
 
 // showProblems prints the problems, and each advice once.

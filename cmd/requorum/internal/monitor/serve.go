@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -26,52 +27,65 @@ import (
 )
 
 type serveFlags struct {
+	from      wiring.SourceFlags
 	listen    string
 	logFormat string
 }
 
 func NewServeCommand(env *wiring.Env) *cobra.Command {
-	var f serveFlags
+	f := serveFlags{from: wiring.SourceFlags{IsWriter: true}}
 	cmd := &cobra.Command{
-		Use:   "serve",
+		Use:   "serve [CLUSTER]",
 		Short: "Run scheduled backups and drills, with alerts, metrics and a status page",
 		Long: `Runs the scheduled work of all clusters, watches the clusters, and serves metrics, a JSON API and, at /, a page
 for people, until SIGTERM. Then current runs have serve.grace to end, or are undone. The exit code is 0.
 
 SIGHUP reloads the configuration. A valid one applies immediately and stops no run. An invalid one is rejected with an
-alert, and the old one stays in use. Several replicas share the clusters if election is configured.`,
-		Args: cli.MaxArgs(0),
-		RunE: func(cmd *cobra.Command, _ []string) error { return runServe(cmd.Context(), env, f) },
+alert, and the old one stays in use. Several replicas share the clusters if election is configured.
+
+With --store, it backs up the one CLUSTER (by default "default") without a configuration, and captures its changes. It
+deletes nothing without --keep. Backups that are signed or come from a configuration file are refused.`,
+		Example: "  requorum serve --store /mnt/backups --schedule @hourly --keep hourly=48,daily=14",
+		Args:    cli.MaxArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runServe(cmd.Context(), env, f, strings.Join(args, ""))
+		},
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "", "`ADDR` for metrics and the API (default serve.listen of the "+
 		"configuration)")
 	flags.StringVar(&f.logFormat, "log-format", "text", "`FORMAT` of the log on stderr: text or json")
+	flags.StringArrayVar(&f.from.Schedules, "schedule", nil,
+		"with --store: `WHEN` to back up, as in a crontab, in UTC; may be repeated (default "+defaultSchedule+")")
+	f.from.AddKeep(cmd)
+	f.from.AddCluster(cmd)
 	return cmd
 }
 
 // serveLogger returns the logger of serve, which also logs ordinary events, unless --quiet is set.
-func serveLogger(a *cli.App, format string) (*slog.Logger, error) {
+func serveLogger(app *cli.App, format string) (*slog.Logger, error) {
 	o := &slog.HandlerOptions{Level: slog.LevelInfo, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		switch v := a.Value; {
 		case v.Kind() == slog.KindString && v.String() == "":
 			return slog.Attr{}
 		case v.Kind() == slog.KindDuration && format == "json": // the default is nanoseconds
 			return slog.Float64(a.Key, v.Duration().Seconds())
+		case app.UsesFlags():
+			return completeCommands(app, a)
 		}
 		return a
 	}}
 	switch {
-	case a.Quiet:
+	case app.Quiet:
 		o.Level = slog.LevelWarn
-	case a.Verbose:
+	case app.Verbose:
 		o.Level = slog.LevelDebug
 	}
 	switch format {
 	case "text":
-		return slog.New(slog.NewTextHandler(a.Err, o)), nil
+		return slog.New(slog.NewTextHandler(app.Err, o)), nil
 	case "json":
-		return slog.New(slog.NewJSONHandler(a.Err, o)), nil
+		return slog.New(slog.NewJSONHandler(app.Err, o)), nil
 	}
 	return nil, cli.Usage("--log-format %s: the format is text or json", format)
 }
@@ -82,42 +96,65 @@ func loadServe(env *wiring.Env, f serveFlags) (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, w := range cfg.Warnings {
-		env.Logger.Warn(w.Error())
+	for _, cl := range cfg.Clusters {
+		if err := f.from.Override(&wiring.Target{Env: env, Config: cfg, Cluster: cl}); err != nil {
+			return nil, err
+		}
 	}
-	if f.listen == "" {
-		return cfg, nil
-	}
-	if err := cfg.Serve.Guard(f.listen); err != nil {
-		return nil, cli.Usage("--listen %v", err)
-	}
-	cfg.Serve.Listen = f.listen
-	return cfg, nil
+	return cfg, f.apply(cfg, env.Logger)
 }
 
-func runServe(ctx context.Context, env *wiring.Env, f serveFlags) error {
+// apply logs the warnings of a configuration, and gives it the address of --listen.
+func (f serveFlags) apply(cfg *config.Config, log *slog.Logger) error {
+	for _, w := range cfg.Warnings {
+		log.Warn(w.Error())
+	}
+	if f.listen == "" {
+		return nil
+	}
+	if err := cfg.Serve.Guard(f.listen); err != nil {
+		return cli.Usage("--listen %v", err)
+	}
+	cfg.Serve.Listen = f.listen
+	return nil
+}
+
+func runServe(ctx context.Context, env *wiring.Env, f serveFlags, name string) error {
 	log, err := serveLogger(env.App, f.logFormat)
 	if err != nil {
 		return err
 	}
 	env.Logger = log
+
 	hup := make(chan os.Signal, 1)
 	signal.Notify(hup, syscall.SIGHUP)
 	defer signal.Stop(hup)
 	usr1 := make(chan os.Signal, 1)
 	signal.Notify(usr1, syscall.SIGUSR1)
 	defer signal.Stop(usr1)
-	var moments momentLog // outlasts reloads
-	return serve.Run(ctx, serve.Options{
-		Load: func() (*config.Config, error) { return loadServe(env, f) }, Reload: hup, BackUp: usr1, Sweep: env.Sweep,
-		Open: func(ctx context.Context, cfg *config.Config, cl *config.Cluster,
-			stores map[string]storage.Store) (serve.Cluster, error) {
-			t := &wiring.Target{Env: env, Config: cfg, Cluster: cl, Stores: stores}
-			return servedCluster(ctx, t, &moments)
-		},
+
+	o := serve.Options{
+		Reload: hup, BackUp: usr1, Sweep: env.Sweep,
 		Progress: func(log *slog.Logger) backup.Progress { return &cli.StageLog{Log: log} },
 		Host:     wiring.Hostname(), User: wiring.Username(), Version: env.Build.Version, Commit: env.Build.Commit, Log: log,
-	})
+	}
+	if f.from.Given() {
+		return serveByFlags(ctx, env, f, name, o)
+	}
+	if name != "" {
+		return cli.Usage("too many arguments: serve works for all clusters of a configuration; %s needs --store", name)
+	}
+	if err := f.from.RefuseWithoutStore(); err != nil {
+		return err
+	}
+
+	var moments momentLog // outlasts reloads
+	o.Load = func() (*config.Config, error) { return loadServe(env, f) }
+	o.Open = func(ctx context.Context, cfg *config.Config, cl *config.Cluster,
+		stores map[string]storage.Store) (serve.Cluster, error) {
+		return servedCluster(ctx, &wiring.Target{Env: env, Config: cfg, Cluster: cl, Stores: stores}, &moments)
+	}
+	return serve.Run(ctx, o)
 }
 
 // servedCluster returns the cluster for package serve.

@@ -25,6 +25,7 @@ import (
 type defragFlags struct{ compact, plan, yes, acceptRisk bool }
 
 func NewDefragCommand(env *wiring.Env) *cobra.Command {
+	from := wiring.SourceFlags{IsWriter: true}
 	var f defragFlags
 	cmd := &cobra.Command{
 		Use:        "defrag [CLUSTER]",
@@ -37,10 +38,15 @@ leader hands over first. With fewer than three healthy members, clients pause, s
 interruption, repeat the command.`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			t, err := env.Target(strings.Join(args, ""))
+			name := strings.Join(args, "")
+			t, err := env.TargetOr(&from, name)
+			if err == nil {
+				err = wiring.RefuseUnencryptedFlags(t, name)
+			}
 			if err != nil {
 				return err
 			}
+			wiring.DetectCapture(cmd.Context(), t)
 			report, err := runDefrag(cmd.Context(), t, f)
 			return showDefrag(t.App, report, err)
 		},
@@ -50,6 +56,7 @@ interruption, repeat the command.`,
 	cli.AddPlan(cmd, &f.plan, "show what would be done and change nothing")
 	flags.BoolVarP(&f.yes, "yes", "y", false, "do not ask before a pause; overrides no refusal")
 	flags.BoolVar(&f.acceptRisk, "accept-risk", false, "defragment a version of etcd that has a known defect in this")
+	from.AddCluster(cmd)
 	return cmd
 }
 

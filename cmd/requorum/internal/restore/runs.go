@@ -28,35 +28,40 @@ type clusterRuns struct {
 }
 
 func NewRunsCommand(env *wiring.Env) *cobra.Command {
+	var from wiring.SourceFlags
 	var since string
 	var last int
 	cmd := &cobra.Command{
 		Use:   "runs [CLUSTER]",
 		Short: "Past and unfinished runs",
 		Args:  cli.MaxArgs(1),
-		RunE:  func(cmd *cobra.Command, args []string) error { return runRuns(cmd.Context(), env, args, since, last) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runRuns(cmd.Context(), env, &from, args, since, last)
+		},
 	}
 	cmd.AddCommand(newPruneCommand(env), newAcknowledgeCommand(env))
 	cmd.Flags().IntVar(&last, "last", 50, "how many to show of each cluster, 0 for all")
 	cmd.Flags().StringVar(&since, "since", "30d ago", "a `MOMENT`: RFC 3339 with zone, or such as 2h ago")
+	from.AddStores(cmd)
 	return cmd
 }
 
-func runRuns(ctx context.Context, env *wiring.Env, args []string, since string, last int) error {
-	from, err := state.ParseTime(since, cli.Now())
+func runRuns(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags,
+	args []string, since string, last int) error {
+	start, err := state.ParseTime(since, cli.Now())
 	if err != nil {
 		return cli.Usage("--since: %v", err)
 	}
 	if last < 0 {
 		return cli.Usage("--last %d: it cannot be negative", last)
 	}
-	targets, err := env.Targets(&wiring.SourceFlags{}, args)
+	targets, err := env.Targets(from, args)
 	if err != nil {
 		return err
 	}
 	all := []clusterRuns{}
 	for _, t := range targets {
-		runs, err := readRuns(ctx, t, from, last)
+		runs, err := readRuns(ctx, t, start, last)
 		if err != nil {
 			return err
 		}
@@ -70,7 +75,7 @@ func runRuns(ctx context.Context, env *wiring.Env, args []string, since string, 
 		rows = append(rows, c.rows()...)
 	}
 	if len(rows) == 0 {
-		env.PrintNote("no runs since %s", from.Format(time.RFC3339))
+		env.PrintNote("no runs since %s", start.Format(time.RFC3339))
 	}
 	return env.Table([]string{"CLUSTER", "RUN", "KIND", "OUTCOME", "STARTED", "TOOK", "HOST", "WHAT"}, rows)
 }

@@ -21,6 +21,7 @@ import (
 )
 
 func newAcknowledgeCommand(env *wiring.Env) *cobra.Command {
+	from := wiring.SourceFlags{IsWriter: true}
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "acknowledge [CLUSTER] RUN",
@@ -38,10 +39,11 @@ acknowledge deletion@REVISION as they print it. That covers all mass deletions u
 Who acknowledged what, and when, is stored beside its record, and "requorum runs" shows it. Nothing else changes.`,
 		Args: env.ExactArgs("CLUSTER", "RUN"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runAcknowledge(cmd.Context(), env, args[0], args[1], dryRun)
+			return runAcknowledge(cmd.Context(), env, &from, args[0], args[1], dryRun)
 		},
 	}
 	cli.AddPlan(cmd, &dryRun, "say what would be acknowledged")
+	from.AddCluster(cmd)
 	return cmd
 }
 
@@ -53,8 +55,9 @@ type acknowledged struct {
 	Acknowledged *catalog.Acknowledgement `json:"acknowledged"` // null if no one has
 }
 
-func runAcknowledge(ctx context.Context, env *wiring.Env, name, id string, dryRun bool) error {
-	t, err := env.Target(name)
+func runAcknowledge(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags,
+	name, id string, dryRun bool) error {
+	t, err := env.TargetOr(from, name)
 	if err != nil {
 		return err
 	}

@@ -237,6 +237,7 @@ func finishInit(ctx context.Context, env *wiring.Env, d setup.Draft, f initFlags
 		if err := createServiceDirs(env, d.Cluster); err != nil {
 			return err
 		}
+		noteOtherBackups(ctx, env, d.Cluster, f.Stores)
 		env.PrintNote("etcd does not serve here, so there is no backup yet. Next: %srepair %s", env.CommandPrefix(),
 			d.Cluster)
 		if canContinueInit(env, d.Cluster, f) {

@@ -5,13 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/cmd/requorum/internal/backups"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // firstBackup checks the new configuration, has a backup taken with it, and prints what to do next. If a service is
@@ -30,6 +33,8 @@ func firstBackup(ctx context.Context, env *wiring.Env, result initialized, f ini
 		env.PrintNote("correct %s, then: %s", env.ConfigFile, next)
 		return checked
 	}
+	noteOtherBackups(ctx, env, result.Cluster, f.Stores)
+
 	var taken backup.Result
 	var err, obstacle, failure error
 	switch {
@@ -207,4 +212,25 @@ func printNextSteps(a *cli.App, result initialized, f initFlags, isUnfinished bo
 	if f.cron && !isUnfinished {
 		fmt.Fprintln(a.Out, setup.Crontab(a.ConfigFile, result.Cluster)) // no prose, whose long lines are broken
 	}
+}
+
+// noteOtherBackups names the clusters in the stores that the new configuration lacks, such as that of earlier backups
+// by flags. urls are the stores, if flags or an answer have named them.
+func noteOtherBackups(ctx context.Context, env *wiring.Env, name string, urls []string) {
+	cfg, err := env.Load()
+	if err != nil || cfg.Clusters[name] == nil || len(urls) == 0 {
+		return
+	}
+
+	paths, _ := setup.StoredPaths(ctx, cfg, cfg.Clusters[name]) // this is only a hint
+	others := slices.DeleteFunc(paths, func(path string) bool {
+		return slices.ContainsFunc(cfg.Sorted(), func(cl *config.Cluster) bool { return cl.Path == path })
+	})
+	if len(others) == 0 {
+		return
+	}
+
+	list := advice.RunGlobal("list").With(advice.Each("--store", urls...)...)
+	env.PrintNote("the store also has backups of %s, which this configuration neither lists nor deletes. To see "+
+		"them:\n  %s", strings.Join(others, ", "), list)
 }

@@ -74,6 +74,12 @@ func (f *SourceFlags) AddSpool(cmd *cobra.Command) {
 	cli.MarkSource(cmd, "spool-dir", "allow-tmpfs-spool")
 }
 
+// AddRecipients adds the flag for the keys that encrypt backups.
+func (f *SourceFlags) AddRecipients(cmd *cobra.Command) {
+	cmd.Flags().StringArrayVar(&f.Recipients, "recipient", nil, "age `RECIPIENT` to encrypt to; may be repeated")
+	cli.MarkSource(cmd, "recipient")
+}
+
 // AddKeep adds the flag for the retention.
 func (f *SourceFlags) AddKeep(cmd *cobra.Command) {
 	cmd.Flags().StringSliceVar(&f.Keep, "keep", nil,
@@ -109,10 +115,10 @@ func (f *SourceFlags) AddEndpoints(cmd *cobra.Command) {
 	flags.StringVar(&f.Password, "password", "", "")
 	flags.Lookup("password").Hidden = true
 	flags.StringVar(&f.passwordFile, "password-file", "", "`FILE` with the user's password")
-	flags.StringArrayVar(&f.Recipients, "recipient", nil, "age `RECIPIENT` to encrypt to; may be repeated")
+	f.AddRecipients(cmd)
 	f.AddStores(cmd)
 
-	cli.MarkSource(cmd, "endpoints", "ca", "cert", "server-name", "username", "user", "password-file", "recipient")
+	cli.MarkSource(cmd, "endpoints", "ca", "cert", "server-name", "username", "user", "password-file")
 	cli.MarkSourceAs(cmd, f.keyFlag, "key")
 }
 

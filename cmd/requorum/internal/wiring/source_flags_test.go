@@ -1,10 +1,13 @@
 package wiring
 
 import (
+	"fmt"
 	"net/http/httptest"
 	"os"
 	"slices"
 	"testing"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 )
 
 // Stores and endpoints work as people type them for other programs.
@@ -30,5 +33,30 @@ func TestCompleteURLs(t *testing.T) {
 	}
 	if want := []string{plain.URL, secure.URL, "http://127.0.0.1:2379", "nonsense"}; !slices.Equal(f.Endpoints, want) {
 		t.Errorf("endpoints %q, want %q", f.Endpoints, want)
+	}
+}
+
+// Nothing is dialed here.
+func TestDefaultEndpoint(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, c := range []struct {
+		flags          SourceFlags
+		variable, want string
+		isDefault      bool
+	}{
+		{want: "[http://127.0.0.1:2379]", isDefault: true},
+		{flags: SourceFlags{serverName: "etcd"}, want: "[https://127.0.0.1:2379]", isDefault: true},
+		{flags: SourceFlags{NeedsNoEtcd: true}, want: "[]"},
+		{variable: "http://127.0.0.1:1", want: "[http://127.0.0.1:1]"},
+	} {
+		t.Setenv("ETCDCTL_ENDPOINTS", c.variable)
+		c.flags.Stores, c.flags.keyFlag = []string{"bk"}, "key"
+		target, err := NewEnv(&cli.App{Quiet: true}, Build{}).ClusterFromFlags(&c.flags, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(target.Cluster.Endpoints); got != c.want || target.HasDefaultEndpoint != c.isDefault {
+			t.Errorf("%+v: got %s, default %t", c, got, target.HasDefaultEndpoint)
+		}
 	}
 }

@@ -1,10 +1,12 @@
 package wiring
 
 import (
+	"context"
 	"strings"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -136,3 +138,31 @@ func (env *Env) Targets(from *SourceFlags, args []string) ([]*Target, error) {
 
 // IsByFlags reports whether flags describe the cluster, and not a configuration file.
 func (t *Target) IsByFlags() bool { return t.urls != nil }
+
+// DetectCapture switches capture on for a cluster by flags, if captured changes reach its newest backup or follow it.
+// The stores are the only evidence, because only serve has a flag for it.
+func DetectCapture(ctx context.Context, t *Target) {
+	if !t.IsByFlags() {
+		return
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return // the command reports stores that fail
+	}
+	backups, _ := repo.Marked(ctx)
+	newest, ok := health.Stored{Snapshots: backups}.Newest()
+	if !ok {
+		return
+	}
+
+	m, err := repo.Manifest(ctx, newest)
+	if err != nil || len(m.Config) > 0 { // a configuration can have any interval
+		return
+	}
+
+	lines, _ := repo.Lines(ctx)
+	listed := repo.Changes().List(ctx, lines, newest.Revision-1)
+	if listed.End(newest.Line, backups).Last >= newest.Revision {
+		t.Cluster.Capture = config.DefaultCapture
+	}
+}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/rotation"
@@ -35,8 +34,11 @@ type TakeFlags struct {
 // Take takes a backup of the cluster.
 func (t *Target) Take(ctx context.Context, repo *repository.Repository, f TakeFlags,
 	reporter backup.Progress) (backup.Result, error) {
-	if err := t.refuseUnencrypted(ctx, repo, f); err != nil {
-		return backup.Result{}, err
+	if !f.Unencrypted {
+		inPlain := advice.Repeat(advice.Switch("--unencrypted"))
+		if err := RefuseUnencrypted(ctx, t, repo, inPlain); err != nil {
+			return backup.Result{}, err
+		}
 	}
 	if missed := t.DescribeMissedRotation(); missed != "" {
 		t.Log().Warn(missed)
@@ -125,30 +127,4 @@ func (t *Target) StoredFiles() restorefiles.Collector {
 		IsEncrypted: len(t.Cluster.Recipients) > 0, Copies: t.Config.FileCopies(t.Cluster),
 		Members: config.Restored(t.Cluster.FileMachines()), Here: local.New(local.Options{}), Connect: t.connectApart,
 	}
-}
-
-// refuseUnencrypted rejects an unencrypted backup if the newest backup of the cluster is encrypted: the configuration
-// lacks the recipients, perhaps because it is an old copy.
-func (t *Target) refuseUnencrypted(ctx context.Context, repo *repository.Repository, f TakeFlags) error {
-	if len(t.Cluster.Recipients) > 0 || f.Unencrypted {
-		return nil
-	}
-	snaps, _ := repo.Marked(ctx) // what cannot be listed is reported by the backup itself
-	var newest catalog.Snapshot
-	for _, s := range snaps {
-		// Times are in whole seconds.
-		if !s.Imported && (s.Time.After(newest.Time) || s.Time.Equal(newest.Time) && !s.Encrypted) {
-			newest = s
-		}
-	}
-	if !newest.Encrypted {
-		return nil
-	}
-	return agents.Refusal{
-		What: fmt.Sprintf("the newest backup of %s, %s, is encrypted, and this configuration has no recipients",
-			t.Cluster.Name, newest.ID),
-		Risk: "stored unencrypted, everything in etcd can be read by whoever reads the store; set recipients, as the " +
-			"configuration that took that backup has them",
-	}.Offering(advice.After("set recipients in the configuration"),
-		advice.Repeat(advice.Switch("--unencrypted")).OnlyIf("whoever reads the store may read all keys"))
 }

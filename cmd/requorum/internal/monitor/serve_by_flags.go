@@ -1,0 +1,131 @@
+package monitor
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/serve"
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/text/setting"
+	"github.com/requorum/requorum/internal/upkeep/expiry"
+	"github.com/requorum/requorum/storage"
+)
+
+// defaultSchedule is that of serve with --store and without --schedule.
+const defaultSchedule = "@hourly"
+
+// serveByFlags serves the cluster that flags describe. It ends with a refusal as soon as it finds that a configuration
+// keeps these backups, or that they are encrypted and its own would not be.
+func serveByFlags(ctx context.Context, env *wiring.Env, f serveFlags, name string, o serve.Options) error {
+	t, err := f.target(env, name)
+	if err != nil {
+		return err
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return err
+	}
+
+	var owner expiry.Owner
+	if err := wiring.RefuseConfigured(ctx, t, repo, &owner); err != nil {
+		return err
+	}
+	if err := wiring.RefusePlainByFlags(ctx, t, repo, name); err != nil {
+		return err
+	}
+	if err := checkUsable(t); err != nil {
+		return err
+	}
+	logPlan(ctx, t, f.from)
+
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	guard := func(ctx context.Context) error {
+		err := wiring.RefuseConfigured(ctx, t, repo, &owner)
+		if err == nil {
+			err = wiring.RefusePlainByFlags(ctx, t, repo, t.Cluster.Name)
+		}
+		if errors.As(err, new(agents.Refusal)) {
+			stop(err)
+		}
+		return err
+	}
+
+	var moments momentLog
+	o.Load = func() (*config.Config, error) { return t.Config, nil }
+	o.Open = func(ctx context.Context, _ *config.Config, _ *config.Cluster,
+		stores map[string]storage.Store) (serve.Cluster, error) {
+		own := *t
+		own.Stores = stores
+		served, err := servedCluster(ctx, &own, &moments)
+		served.Guard = guard
+		return served, err
+	}
+
+	err = serve.Run(ctx, o)
+	if cause := context.Cause(ctx); errors.As(cause, new(agents.Refusal)) {
+		return cause
+	}
+	return err
+}
+
+// target completes the flags, and returns their cluster.
+func (f *serveFlags) target(env *wiring.Env, name string) (*wiring.Target, error) {
+	if len(f.from.Schedules) == 0 {
+		f.from.Schedules = []string{defaultSchedule}
+	}
+	t, err := env.TargetOr(&f.from, name)
+	if err != nil {
+		return nil, err
+	}
+
+	return t, f.apply(t.Config, env.Logger)
+}
+
+// checkUsable returns the mistakes in the flags that would fail every backup. It sends nothing to etcd.
+func checkUsable(t *wiring.Target) error {
+	client, err := t.Dial()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return t.Spool().Ready(0)
+}
+
+// logPlan logs what the flags and their defaults mean.
+func logPlan(ctx context.Context, t *wiring.Target, from wiring.SourceFlags) {
+	cl := t.Cluster
+	log := t.Log().With("cluster", cl.Name)
+	log.Info("will back up, and capture changes", "endpoints", strings.Join(setting.Texts(cl.Endpoints), ","),
+		"stores", strings.Join(from.Stores, " "), "schedule", strings.Join(from.Schedules, "; "),
+		"capture", cl.Capture.String(), "encrypted", len(cl.Recipients) > 0)
+
+	if r := cl.Retention; r != nil {
+		log.Info("will delete the backups that no rule keeps", "keep", strings.Join(from.Keep, ","),
+			"minimum", r.Minimum, "delete_after", r.DeleteAfter.String(), "changes", r.Changes.String())
+	} else {
+		log.Info("will delete nothing, because there is no --keep")
+	}
+
+	paths, _ := setup.StoredPaths(ctx, t.Config, cl) // this is only a hint
+	if len(paths) > 0 && !slices.Contains(paths, cl.Path) {
+		log.Warn("this cluster is new in the store; to continue other backups, name their cluster",
+			"others", strings.Join(paths, ","))
+	}
+}
+
+// completeCommands gives the commands in a value of the log the flags of this call.
+func completeCommands(app *cli.App, a slog.Attr) slog.Attr {
+	switch a.Value.Any().(type) {
+	case string, error:
+		return slog.String(a.Key, app.CompleteCommands(a.Value.String()))
+	}
+	return a
+}

@@ -1,0 +1,165 @@
+package e2e
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// A flagUser works on the store and the cluster of a site without its configuration, and not as root.
+type flagUser struct {
+	t       *testing.T
+	options command.Options
+	store   string
+	url     string // of etcd
+}
+
+// newFlagUser returns a user with an empty home directory. Unless the site has S3, the store is in there.
+func newFlagUser(s *site) flagUser {
+	home, err := os.MkdirTemp(filepath.Dir(program), "home-") // which other users can enter
+	if err != nil {
+		s.t.Fatal(err)
+	}
+
+	u := flagUser{t: s.t, store: "bk", url: s.endpoints[0]}
+	u.options = command.Options{Dir: home, Env: append(slices.Clone(s.env), "HOME="+home, "XDG_CACHE_HOME=")}
+	if os.Geteuid() == 0 && os.Chown(home, 12345, 12345) == nil {
+		u.options.Through = []string{"setpriv", "--clear-groups", "--reuid", "12345", "--regid", "12345"}
+	}
+	if s.s3 != nil {
+		u.store = fmt.Sprintf("s3://%s/etcd?region=us-east-1&path_style=true&endpoint=%s", s.bucket, s.s3.Endpoint)
+	}
+	return u
+}
+
+// start starts a command with the flags for the store and the cluster.
+func (u flagUser) start(verb string, args ...string) *command.Command {
+	all := []string{program, verb, "--store", u.store, "--endpoints", u.url}
+	if verb != "expire" {
+		all = append(all, "--allow-tmpfs-spool")
+	}
+	if verb == "serve" {
+		all = append(all, "--listen", "127.0.0.1:0")
+	}
+	return command.Start(u.t, u.options, append(all, args...)...)
+}
+
+func (u flagUser) run(verb string, args ...string) command.Result {
+	return u.start(verb, args...).Wait(u.t)
+}
+
+// follow runs the last command with this verb that a result has printed, up to the end of its line.
+func (u flagUser) follow(r command.Result, verb string) command.Result {
+	u.t.Helper()
+	printed := regexp.MustCompile(`requorum (`+verb+` .*)`).FindAllStringSubmatch(r.Stderr+r.Stdout, -1)
+	if printed == nil {
+		u.t.Fatalf("%s is not suggested: %s", verb, r)
+	}
+	args := append([]string{program}, command.Split(printed[len(printed)-1][1])...)
+	return command.Run(u.t, u.options, args...).Exits(u.t, command.ExitOK)
+}
+
+// A store is enough for the daily work, and the suggested commands work as they are printed.
+func TestByFlags(t *testing.T) {
+	t.Parallel()
+	for name, isS3 := range map[string]bool{"directory": false, "s3": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, s3: isS3})
+			u := newFlagUser(s)
+			s.put(1, 3)
+			u.follow(u.run("status", "prod").Exits(t, 2), "backup")
+
+			serve := u.start("serve", "prod")
+			serve.WaitStderr(t, "will delete nothing")
+			serve.WaitStderr(t, "capture has needed a backup")
+			etcdtest.Put(t, s.Client(t), "/app/01", "wrong")
+			until(t, "a captured change", func() bool { return strings.Contains(u.run("status").Stdout, "all stored") })
+			serve.Signal(t, syscall.SIGTERM)
+			serve.Wait(t).Exits(t, command.ExitOK)
+
+			u.follow(u.run("drill").Exits(t, command.ExitOK, "of prod: restore proven", "revision 5"), "drills show")
+			written := u.run("restore-keys", "prod", "--key", "/app/01", "--overwrite", "--at", "4", "--yes")
+			u.follow(written.Exits(t, command.ExitOK, "1 of 1 key written"), "restore-keys").
+				Exits(t, command.ExitOK, "1 of 1 key written")
+
+			const keep = "last=1,minimum=1,delete_after=0s"
+			u.run("expire", "--keep", keep).Exits(t, command.ExitUsage, "has backups of prod")
+			u.run("expire", "prod").Exits(t, command.ExitOK, "every backup of prod is kept")
+			u.run("expire", "prod", "--keep", keep).Exits(t, command.ExitOK, "deleted  no rule keeps it")
+			u.start("serve", "prod", "--schedule", "@every 2s", "--keep", keep).WaitStderr(t, "a backup is expired")
+		})
+	}
+}
+
+// The advice of status ends the alarm about an empty start.
+func TestEmptyStartByFlags(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	u := newFlagUser(s)
+	s.put(1, 9)
+	u.run("backup").Exits(t, command.ExitOK)
+
+	s.lose()
+	s.Start(t)
+	u.run("backup").Exits(t, command.ExitOK)
+	u.run("status", "-o", "json").Exits(t, 2, `"name": "--store"`)
+	u.follow(u.run("status").Exits(t, 2), "lines accept")
+	u.run("status").Exits(t, command.ExitOK)
+}
+
+// Flags change nothing in the backups of a configuration, whichever version has taken them.
+func TestFlagsRefuseConfiguredBackups(t *testing.T) {
+	t.Parallel()
+	for _, commit := range append(command.Releases(), "") {
+		t.Run(cmp.Or(commit, "this version"), func(t *testing.T) {
+			t.Parallel()
+			taker := program
+			if commit != "" {
+				taker = command.AtCommit(t, commit)
+			}
+			s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, plain: true})
+			s.program = taker
+			s.backup()
+
+			u := flagUser{t: t, store: s.storeDir(), url: s.endpoints[0], options: command.Options{Dir: t.TempDir()}}
+			u.run("backup", "dcs", "--spool-dir", s.spool).Exits(t, command.ExitOK) // which must not hide the first
+			before := s.objects()
+			u.run("serve", "dcs", "--spool-dir", s.spool).Exits(t, command.ExitRefused, "a configuration file")
+			u.run("expire", "dcs", "--keep", "last=1,minimum=1").Exits(t, command.ExitRefused, "a configuration file")
+			if after := s.objects(); !slices.Equal(before, after) {
+				t.Errorf("the store had %q, and has %q", before, after)
+			}
+		})
+	}
+}
+
+// Flags weaken neither encryption nor signatures, also if init comes while serve runs.
+func TestFromFlagsToInit(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	u := newFlagUser(s)
+	recipient := "--recipient=" + s.key.Recipient().String()
+	u.run("backup", recipient).Exits(t, command.ExitOK)
+	u.run("serve").Exits(t, command.ExitRefused, "--recipient "+s.key.Recipient().String())
+	u.run("drill").Exits(t, command.ExitDecrypt, "--identity-file")
+
+	serve := u.start("serve", "etcd", recipient, "--schedule", "@every 2s")
+	serve.WaitStderr(t, "run is done")
+	u.options.Env = append(u.options.Env, "REQUORUM_CONFIG=own.yaml")
+	initialized := u.run("init", "--encrypt")
+	if !strings.Contains(initialized.Stderr, "wrote own.yaml") {
+		t.Errorf("REQUORUM_CONFIG is ignored: %s", initialized)
+	}
+	u.follow(initialized, "list").Exits(t, command.ExitOK, "default")
+	serve.Wait(t).Exits(t, command.ExitRefused, "is signed")
+}

@@ -1,0 +1,29 @@
+package setup
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/storage/memory"
+)
+
+// Captured changes are listed before the lines of their cluster, and must not hide it or the next one.
+func TestPathsBehindManyChanges(t *testing.T) {
+	keys := []string{"README", "a/lines/x.json", "team/b/lines/x.json"}
+	stream := changes.Stream{Name: "20270102T204859Z-cdf818194e3a8c32-ei6yzs7t"}
+	for i := range int64(2 * maxForeign) {
+		keys = append(keys, "a/"+stream.Key(changes.Label{Span: changes.Span{First: i, Last: i}}))
+	}
+	store := memory.New(nil)
+	for _, key := range keys {
+		if _, err := store.Put(t.Context(), key, strings.NewReader("x")); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if got, err := pathsIn(t.Context(), store); err != nil || !slices.Equal(got, []string{"a", "team/b"}) {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
