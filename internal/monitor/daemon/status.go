@@ -97,8 +97,9 @@ func (s *Service) states() []ClusterState {
 
 // stored sets the fields that come from listings.
 func (c *ClusterState) stored(s Stored) {
-	if n := len(s.Backups); s.Known() {
-		c.Backups = &n
+	if s.Known() {
+		isUndoRecord := func(b catalog.Snapshot) bool { return b.SavedFor != "" }
+		c.Backups = new(len(slices.DeleteFunc(slices.Clone(s.Backups), isUndoRecord)))
 	}
 	c.Listed, c.History, c.Agents, c.Ranges = &s.At, s.History, s.Agents, s.Ranges
 	c.Readiness = s.Readiness

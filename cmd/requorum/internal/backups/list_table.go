@@ -90,7 +90,11 @@ func backupNotes(r listed, all []listed) string {
 func commonFacts(rows []listed) string {
 	encrypted, plain, clusters := false, false, []string{}
 	var stores []string
+	saved := 0
 	for _, r := range rows {
+		if r.SavedFor != "" {
+			saved++
+		}
 		encrypted, plain = encrypted || r.Encrypted, plain || !r.Encrypted
 		if !slices.Contains(clusters, r.Cluster) {
 			clusters = append(clusters, r.Cluster)
@@ -101,8 +105,12 @@ func commonFacts(rows []listed) string {
 			}
 		}
 	}
-	text := catalog.Count(len(rows), "backup") + " of " + strings.Join(clusters, ", ") + " in " +
-		strings.Join(stores, ",")
+
+	text := catalog.Count(len(rows)-saved, "backup")
+	if saved > 0 {
+		text += " and " + catalog.Count(saved, "undo record")
+	}
+	text += " of " + strings.Join(clusters, ", ") + " in " + strings.Join(stores, ",")
 	switch {
 	case encrypted && !plain:
 		return text + ", encrypted"

@@ -124,6 +124,8 @@ func drillProgram(ctx context.Context, t *wiring.Target, backups restore.Backups
 		return string(t.Cluster.EtcdBinary)
 	}
 	snaps, _ := backups.Snapshots(ctx) // the drill reports what it cannot read
+	lines, _ := backups.Lines(ctx)
+	catalog.Mark(snaps, lines) // so that imports and saved keys do not count
 	newest, ok := health.Stored{Snapshots: snaps}.Newest()
 	if !ok {
 		return ""
