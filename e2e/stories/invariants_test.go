@@ -301,6 +301,17 @@ func (s *site) checkRestoredKeys(c *call, after view) {
 		return
 	}
 	n := s.named(c, c.before)
+	takesLastValue := c.has("--key") && !slices.ContainsFunc(words("--at --overwrite --exact"), c.has)
+	if takesLastValue && len(n.states) > 0 { // that value can be older or newer than the newest backup
+		for _, h := range s.histories {
+			for _, e := range h.entries {
+				if e.keys()[c.value("--key")] != "" {
+					n.states = append(n.states, e.keys())
+				}
+			}
+		}
+	}
+
 	for i, source := range n.states {
 		n.states[i] = c.putBack(source.keys(), before)
 	}

@@ -100,6 +100,13 @@ func (f *Finder) Close() {
 	f.open, f.temp = nil, nil
 }
 
+// release frees the file of one open source.
+func (f *Finder) release(s *Source) {
+	_ = s.opened.Close() // it was only read, and has no name
+	s.opened = nil
+	f.open = slices.DeleteFunc(f.open, func(open *Source) bool { return open == s })
+}
+
 func (f *Finder) say(format string, args ...any) {
 	if f.Say != nil {
 		f.Say(format, args...)

@@ -32,6 +32,7 @@ type Request struct {
 	Cluster          string // its name
 	Point            state.Point
 	Ranges           []dbfile.KeyRange // may overlap
+	Missing          []MissingKey      // have their own states instead of Point
 	Overwrite, Exact bool              // see [Rules]
 	// Undo resets the keys of a partial database that still are as restore-keys wrote them.
 	Undo       bool
@@ -59,7 +60,7 @@ func Ranges(prefixes, keys []string) (all []dbfile.KeyRange) {
 // Repeat returns the words for what a repeated command needs to select the same keys. at was given at the time now.
 func (r Request) Repeat(at string, now time.Time) string {
 	switch {
-	case r.Undo:
+	case r.Undo, len(r.Missing) > 0:
 		return ""
 	case r.Point.Exact():
 		return " with --at " + r.Point.Ref()
@@ -143,16 +144,17 @@ func compare(ctx context.Context, f *state.Finder, client *cluster.Client, r Req
 		return nil, err
 	}
 	var differences []keydiff.Difference
-	for i, keys := range r.Ranges {
-		before, err := keydiff.Keys(ctx, f, r.Point, keys)
+	selections := r.selections()
+	for i, s := range selections {
+		before, err := keydiff.Keys(ctx, f, s.point, s.keys)
 		if err != nil {
 			return nil, err
 		}
 		var after iter.Seq2[keydiff.Key, error]
-		if r.Point.Partial() {
-			after, err = currentOfPartial(ctx, f, client, r.Point.Source, keys)
+		if s.point.Partial() {
+			after, err = currentOfPartial(ctx, f, client, s.point.Source, s.keys)
 		} else {
-			_, after, err = keydiff.Current(ctx, client, keys)
+			_, after, err = keydiff.Current(ctx, client, s.keys)
 		}
 		if err != nil {
 			return nil, err
@@ -161,7 +163,7 @@ func compare(ctx context.Context, f *state.Finder, client *cluster.Client, r Req
 			if err != nil {
 				return nil, err
 			}
-			if slices.ContainsFunc(r.Ranges[:i], func(o dbfile.KeyRange) bool { return o.Contains(d.Key()) }) {
+			if slices.ContainsFunc(selections[:i], func(o selection) bool { return o.keys.Contains(d.Key()) }) {
 				continue
 			}
 			if d.After != nil {
@@ -213,10 +215,15 @@ func patroniKeys(ctx context.Context, f *state.Finder, client *cluster.Client, r
 		scopes[dir] = true
 	}
 	if len(candidates) > 0 {
-		past, err := scopeKeys(ctx, f, r.Point, candidates)
-		if err != nil {
-			return nil, err
+		var past []cluster.KeyList
+		for _, point := range r.points() {
+			keys, err := scopeKeys(ctx, f, point, candidates)
+			if err != nil {
+				return nil, err
+			}
+			past = append(past, keys)
 		}
+
 		var running []*mvccpb.KeyValue
 		for dir := range candidates {
 			for _, name := range patroni.ScopeKeys() {
@@ -227,7 +234,7 @@ func patroniKeys(ctx context.Context, f *state.Finder, client *cluster.Client, r
 				running = append(running, found...)
 			}
 		}
-		for _, keys := range []cluster.KeyList{past, running} {
+		for _, keys := range append(past, running) {
 			for _, dir := range patroni.ScopesOf(keys) {
 				scopes[dir] = true
 			}

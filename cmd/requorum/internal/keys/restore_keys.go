@@ -12,15 +12,12 @@ import (
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/history/decide"
-	"github.com/requorum/requorum/internal/history/deletion"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/recovery/restorekeys"
 	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/upkeep/safetycopy"
 	"github.com/requorum/requorum/storage/catalog"
-	"github.com/requorum/requorum/storage/repository"
 )
 
 // RestoreKeysFlags are the flags of restore-keys.
@@ -32,6 +29,9 @@ type RestoreKeysFlags struct {
 	all, dryRun, Yes bool
 	again            []advice.Flag // the given flags that an undo needs, too
 }
+
+// resets reports whether keys that exist get their past values, too.
+func (f RestoreKeysFlags) resets() bool { return f.Overwrite || f.Exact }
 
 func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 	var f RestoreKeysFlags
@@ -45,7 +45,7 @@ creates missing keys; --overwrite also resets changed ones. A key that somebody 
 it is. After an interruption, the same command continues. Keys with a lease stay as they are, and so do
 Patroni's own keys except config. So does a key that may have changed between the last known state and the
 one of --at (exit code 3). The keys are saved first, for 30 days. The last line is the command that undoes
-the writes.`,
+the writes. Without --at, --overwrite and --exact, a missing KEY gets its last stored value.`,
 		Example: `  requorum restore-keys dcs /app/ --prefix --at "2h ago"`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			flagsNameKeys := len(f.Prefixes)+len(f.keys) > 0 || f.undo != ""
@@ -134,14 +134,20 @@ func RunRestoreKeys(ctx context.Context, env *wiring.Env, f RestoreKeysFlags, na
 	if err != nil {
 		return err
 	}
-	if at == "" {
-		t.PrintNote("%s", point)
-	}
 	defer finder.Close()
 	r := f.Request
 	r.Cluster, r.Point, r.Ranges = t.Cluster.Name, point, restorekeys.Ranges(f.Prefixes, f.keys)
 	r.Undo, r.Quota, r.Kubernetes = f.undo != "", int64(t.Cluster.Thresholds.Quota), t.Cluster.KubernetesPrefixes()
 	r.Scopes = t.Cluster.Scopes()
+	if at == "" && !f.resets() {
+		if err := r.UseLastValues(ctx, finder, client, f.keys); err != nil {
+			return err
+		}
+	}
+	if at == "" {
+		noteDefaultStates(t, r)
+	}
+
 	steps, unseen, err := restorekeys.Plan(ctx, finder, client, r)
 	if err != nil {
 		return err
@@ -150,8 +156,9 @@ func RunRestoreKeys(ctx context.Context, env *wiring.Env, f RestoreKeysFlags, na
 	if err := showSteps(t.App, f, steps, len(writes)); err != nil {
 		return err
 	}
-	if at == "" {
-		offerBetterState(ctx, t, finder, repo, r)
+	if at == "" && len(r.Ranges) > 0 {
+		correct := func(ref string) advice.Choice { return offerCorrection(f, len(writes), ref) }
+		offerBetterState(ctx, t, finder, repo, r, correct)
 	}
 	if err := confirmWrites(ctx, t, f, len(writes)); err != nil {
 		return err
@@ -165,13 +172,13 @@ func RunRestoreKeys(ctx context.Context, env *wiring.Env, f RestoreKeysFlags, na
 	}
 	doubts := unseen || slices.ContainsFunc(steps, func(s restorekeys.Step) bool { return s.Uncertain })
 	if doubts && !r.Undo {
-		env.PrintNote("the state that was asked for is not known for some keys: requorum log %s shows its revision; "+
-			"for the earlier state, give --at %s", t.Cluster.Name, point.Ref())
+		env.PrintNote("the state that was asked for is not known for some keys: %s shows its revision; "+
+			"for the earlier state, give --at %s", spellLog(t), point.Ref())
 	}
 	if err == nil && !f.dryRun && (doubts || done.Left > 0) {
 		err = cli.CodeError{Code: cli.ExitPartly}
 	}
-	return printOutcome(t, f, point, steps, done, err)
+	return printOutcome(t, f, r.MainPoint(), steps, done, err)
 }
 
 // printOutcome ends the output with the command that undoes the writes, also after the error err, which it returns.
@@ -209,43 +216,11 @@ func showSteps(a *cli.App, f RestoreKeysFlags, steps []restorekeys.Step, writes 
 	return nil
 }
 
-// offerBetterState offers the command with the state just before the deletion, if the newest backup is another state.
-func offerBetterState(ctx context.Context, t *wiring.Target, finder *state.Finder, repo *repository.Repository,
-	r restorekeys.Request) {
-	ref, mass, err := r.FindDeletion(ctx, finder, repo)
-	if err != nil {
-		t.PrintNote("warning: %s", deletion.DescribeUnknown(err))
-	}
-	better := advice.Repeat(advice.At(ref)).Noting("puts the keys back as they were just before the deletion")
-	switch p := r.Point; {
-	case ref == "" && finder.Captured(ctx, p.Revision).Ref(p.Backup) != p.ID:
-		t.PrintNote("warning: later values were captured, and need --at; to find their revision: requorum log %s "+
-			"--since %s", t.Cluster.Name, p.ID)
-	case ref == "", ref == p.ID:
-	case mass != nil:
-		t.PrintNote("warning: %s; backup %s is not the state just before that", mass, p.ID)
-		printInstead(t.App, better, mass.Acknowledge(decide.Request{Cluster: t.Cluster.Name}))
-	default:
-		t.PrintNote("warning: changes were captured between backup %s and the last deletion of these keys", p.ID)
-		printInstead(t.App, better)
-	}
-}
-
-// printInstead prints commands that are better than the present one, which continues.
-func printInstead(a *cli.App, choices ...advice.Choice) {
-	for i, c := range choices {
-		choices[i].Command.Line = a.Spell(c.Command)
-	}
-	if !a.Quiet {
-		fmt.Fprint(a.Err, advice.Of(choices...).List("  try"))
-	}
-}
-
 // confirmWrites asks if keys will be written, and returns an error unless the answer is yes.
 func confirmWrites(ctx context.Context, t *wiring.Target, f RestoreKeysFlags, writes int) error {
 	switch {
 	case writes == 0:
-		t.PrintNote("nothing to write; requorum log %s shows when keys were changed, for --at", t.Cluster.Name)
+		t.PrintNote("nothing to write; %s shows when keys were changed, for --at", spellLog(t))
 	case f.dryRun:
 		t.PrintNote("would write %s", catalog.Count(writes, "key"))
 	case !f.Yes:

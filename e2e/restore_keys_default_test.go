@@ -1,0 +1,96 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// expectValue fails the test unless the running cluster has a key with this value.
+func (s *site) expectValue(key, want string) {
+	s.t.Helper()
+	got, err := s.Client(s.t).Get(s.t.Context(), key)
+	if err != nil || len(got.Kvs) != 1 || string(got.Kvs[0].Value) != want {
+		s.t.Errorf("%s is %v, want %q: %v", key, got, want, err)
+	}
+}
+
+func TestMissingKeyGetsItsLastValue(t *testing.T) {
+	t.Parallel()
+	s, _, serve := newCapturedSite(t, 1)
+	client := s.Client(t)
+	lose := func(key, value string) int64 {
+		etcdtest.Put(t, client, key, value)
+		return etcdtest.Delete(t, client, key)
+	}
+	putBack := func(args ...string) command.Result {
+		return s.run(append([]string{"restore-keys", "dcs", "--yes"}, args...)...).Exits(t, command.ExitOK)
+	}
+
+	// No state has both values, and no backup has the second key.
+	lose("/app/01", "v2")
+	lose("/new", "only captured")
+	lose("/old", "compacted")
+	last := lose("/app/10", "v2")
+	s.objectWith(last)
+	serve.Kill(t)
+	etcdtest.Compact(t, client, last)
+	undo, _ := undoOf(t, putBack("--key", "/app/01", "--key", "/new"))
+	s.expectValue("/app/01", "v2")
+	s.expectValue("/new", "only captured")
+	s.runLine(undo).Exits(t, command.ExitOK, "2 of 2 keys written")
+
+	// Other calls take the backup. Their correction works after they have written.
+	for _, args := range [][]string{{"/app/1", "--prefix"}, {"/app/10", "--overwrite"}, {"/app/10", "--exact"}} {
+		r := putBack(args...)
+		s.expectValue("/app/10", "x")
+		s.run(offered(t, r)[0]...).Exits(t, command.ExitOK)
+		s.expectValue("/app/10", "v2")
+		etcdtest.Delete(t, client, "/app/10")
+	}
+
+	lose("/app/02", "not captured yet")
+	putBack("/app/02")
+	s.expectValue("/app/02", "not captured yet")
+
+	s.backup()
+	putBack("/old")
+	s.expectValue("/old", "compacted")
+	putBack("/never").Exits(t, command.ExitOK, "nothing to write")
+}
+
+func TestMissingKeyWithoutCapture(t *testing.T) {
+	s := newSingleSite(t)
+	client := s.Client(t)
+	s.put(1, 2)
+	s.backup()
+	etcdtest.Compact(t, client, etcdtest.Delete(t, client, "/app/01"))
+	etcdtest.Put(t, client, "/app/02", "in the history of a backup")
+	etcdtest.Delete(t, client, "/app/02")
+	s.backup()
+
+	s.run("restore-keys", "dcs", "--key", "/app/01", "--key", "/app/02", "--yes").
+		Exits(t, command.ExitOK, "can have had a later value")
+	s.expectValue("/app/01", "x")
+	s.expectValue("/app/02", "in the history of a backup")
+}
+
+// An undo record has no version of etcd, so a drill that took it for the newest backup would run the built-in etcd.
+func TestDrillAfterRestoreKeys(t *testing.T) {
+	t.Parallel()
+	installed := etcdtest.Binary(t, "etcd", etcdtest.V36)
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1, Version: etcdtest.V36}})
+	s.env = append(s.env, "PATH="+filepath.Dir(installed)+":"+os.Getenv("PATH"))
+	s.mixUp()
+
+	// Within one second, the backup is listed last.
+	taken := time.Now().Unix()
+	until(t, "the next second", func() bool { return time.Now().Unix() > taken })
+	s.run("restore-keys", "dcs", "/app/01", "--yes").Exits(t, command.ExitOK)
+
+	s.run("drill", "dcs", "-o", "json").Exits(t, command.ExitOK, installed)
+}
