@@ -331,6 +331,10 @@ func storeText(raw string) string {
 
 // absolute returns a path that depends neither on the working directory nor on a process, or "" for an empty one.
 func absolute[P ~string](path P) string {
+	if inHome, err := config.ExpandHome(string(path)); err == nil { // else the flags were rejected
+		path = P(inHome)
+	}
+
 	if abs, err := filepath.Abs(string(path)); err == nil && path != "" {
 		return disk.Lasting(abs)
 	}

@@ -29,7 +29,7 @@ type Env struct {
 	AllowUnsigned bool // see AddAllowUnsigned
 	ReportsDisks  bool // the command has missing disks among its results, so they are not logged
 
-	diskWarnings *sync.Map // the warnings of missing disks that the log has already, as keys
+	diskWarnings *sync.Map // the warnings of missing disks and misplaced paths that were given, as keys
 
 	SSH        *ssh.Hosts // that members live on; nil until one is asked for
 	tunnels    *tunnels   // through members' machines
@@ -61,9 +61,22 @@ func (env *Env) Clone() *Env {
 }
 
 // Load reads the configuration, and sweeps its spool directory. Only config check continues with a wrong configuration,
-// and only config check and serve print its warnings.
+// and only config check and serve print all its warnings.
 // Files that do not exist are an error only where they are used.
-func (env *Env) Load() (*config.Config, error) { return env.loadBy(config.LoadTolerant) }
+func (env *Env) Load() (*config.Config, error) {
+	cfg, err := env.loadBy(config.LoadTolerant)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, warning := range cfg.Misplaced {
+		if _, isRepeated := env.diskWarnings.LoadOrStore(warning, true); !isRepeated {
+			env.PrintNote("warning: %v", warning)
+		}
+	}
+
+	return cfg, nil
+}
 
 // LoadWhole is like Load for serve and its messages, which need every file.
 func (env *Env) LoadWhole() (*config.Config, error) { return env.loadBy(config.Load) }

@@ -165,7 +165,7 @@ func (f *SourceFlags) CompleteURLs() error {
 			return cli.Usage("--store %s: write s3://bucket/prefix?region=…, or ./%[1]s for a directory of "+
 				"that name", store)
 		}
-		dir, err := expandHome(store)
+		dir, err := config.ExpandHome(store)
 		if err == nil {
 			dir, err = filepath.Abs(dir)
 		}
@@ -188,24 +188,6 @@ func (f *SourceFlags) CompleteURLs() error {
 		f.Endpoints[i] = scheme + "://" + endpoint
 	}
 	return nil
-}
-
-// expandHome replaces ~ or ~USER at the beginning of a path. No shell does that after a question, or in --store=~/DIR.
-func expandHome(path string) (string, error) {
-	first, rest, _ := strings.Cut(path, "/")
-	switch name, isHome := strings.CutPrefix(first, "~"); {
-	case !isHome:
-		return path, nil
-	case name == "":
-		home, err := os.UserHomeDir()
-		return filepath.Join(home, rest), err
-	default:
-		u, err := user.Lookup(name)
-		if err != nil {
-			return "", err
-		}
-		return filepath.Join(u.HomeDir, rest), nil
-	}
 }
 
 // speaksTLS reports whether a server completes a TLS handshake. It does not check the certificate.
