@@ -3,6 +3,8 @@ package e2e
 import (
 	"cmp"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -81,7 +83,8 @@ func TestByFlags(t *testing.T) {
 
 			serve := u.start("serve", "prod")
 			serve.WaitStderr(t, "will delete nothing")
-			serve.WaitStderr(t, "capture has needed a backup")
+			serve.WaitStderr(t, "changes are captured")
+			u.run("backup", "prod").Exits(t, command.ExitOK) // serve needs none if the first is of the same second
 			etcdtest.Put(t, s.Client(t), "/app/01", "wrong")
 			until(t, "a captured change", func() bool { return strings.Contains(u.run("status").Stdout, "all stored") })
 			serve.Signal(t, syscall.SIGTERM)
@@ -113,6 +116,21 @@ func TestEmptyStartByFlags(t *testing.T) {
 	s.Start(t)
 	u.run("backup").Exits(t, command.ExitOK)
 	u.run("status", "-o", "json").Exits(t, 2, `"name": "--store"`)
+
+	serve := u.start("serve")
+	serve.WaitStderr(t, "msg=serving")
+	address := regexp.MustCompile(`address=(\S+)`).FindStringSubmatch(serve.Stderr.String())[1]
+	until(t, "advice with --store on the status page", func() bool {
+		answer, err := http.Get("http://" + address)
+		if err != nil {
+			return false
+		}
+		defer answer.Body.Close()
+		page, err := io.ReadAll(answer.Body)
+		return err == nil && strings.Contains(string(page), " --store file://")
+	})
+	serve.Kill(t)
+
 	u.follow(u.run("status").Exits(t, 2), "lines accept")
 	u.run("status").Exits(t, command.ExitOK)
 }

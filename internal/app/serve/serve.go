@@ -22,12 +22,13 @@ import (
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/monitor/daemon"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/schedules"
 	"github.com/requorum/requorum/storage"
 )
 
-// Options are what [Run] needs from the program. Only BackUp is optional.
+// Options are what [Run] needs from the program. Only BackUp and Complete are optional.
 type Options struct {
 	// Load reads the configuration, at the start and for each signal from Reload.
 	Load   func() (*config.Config, error)
@@ -44,6 +45,9 @@ type Options struct {
 
 	// Progress returns what logs the stages of a run.
 	Progress func(*slog.Logger) backup.Progress
+
+	// Complete adds what a suggested command needs to find the cluster. It can be nil.
+	Complete func(advice.Command) advice.Command
 
 	Host, User, Version, Commit string
 	Log                         *slog.Logger
@@ -76,7 +80,7 @@ func Run(ctx context.Context, o Options) error {
 	}
 	s.service = daemon.New(daemon.Options{
 		Elector: newElector(cfg.Election, o.Host, o.Log), AtOnce: cfg.Serve.RunsAtOnce,
-		Grace: time.Duration(cfg.Serve.Grace), Classify: classify,
+		Grace: time.Duration(cfg.Serve.Grace), Classify: classify, Complete: o.Complete,
 		Host: o.Host, Version: o.Version, Events: s.events, Log: o.Log,
 	})
 	s.events.service = s.service

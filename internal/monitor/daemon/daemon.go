@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/history/readiness"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/schedules"
 	"github.com/requorum/requorum/storage/catalog"
@@ -108,6 +109,8 @@ type Options struct {
 
 	// Classify returns the outcome of a run that returned this error.
 	Classify func(error) (Outcome, Reason)
+	// Complete adds what a suggested command needs to find the cluster. It can be nil.
+	Complete func(advice.Command) advice.Command
 
 	Host, Version string // for records
 	Events        Events // can be nil
@@ -152,6 +155,7 @@ func New(o Options) *Service {
 	s := &Service{o: o, grace: o.Grace, gate: schedules.NewGate(o.AtOnce), small: schedules.NewGate(smallAtOnce),
 		units: map[string]*unit{}, idle: make(chan struct{}), begun: make(chan struct{})}
 	s.problems = newOpenProblems(o.Now, s.reportAlert)
+	s.problems.complete = o.Complete
 	return s
 }
 

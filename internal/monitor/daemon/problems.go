@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 )
 
@@ -14,8 +15,9 @@ import (
 // all its problems at once: the watcher of a cluster, each kind of run, the stores. openProblems reports only the
 // changes.
 type openProblems struct {
-	now    func() time.Time
-	report func(Alert)
+	now      func() time.Time
+	report   func(Alert)
+	complete func(advice.Command) advice.Command // see [Options]
 
 	mu      sync.Mutex
 	sources map[problemSource]*sourceProblems
@@ -77,6 +79,10 @@ func (a *openProblems) replace(
 		}
 	}
 	for _, p := range problems {
+		if a.complete != nil && p.Offer != nil {
+			p.Advise(p.Offer.Map(a.complete).Choices...)
+		}
+
 		old, known := s.alerts[p.Name]
 		if known && old.Equal(p) {
 			continue

@@ -59,6 +59,7 @@ func serveByFlags(ctx context.Context, env *wiring.Env, f serveFlags, name strin
 	}
 
 	var moments momentLog
+	o.Complete = t.WithSource
 	o.Load = func() (*config.Config, error) { return t.Config, nil }
 	o.Open = func(ctx context.Context, _ *config.Config, _ *config.Cluster,
 		stores map[string]storage.Store) (serve.Cluster, error) {
