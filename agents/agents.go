@@ -180,6 +180,8 @@ type Known struct {
 	Gone [][]string
 	// PatroniNodes is that of [Options].
 	PatroniNodes func(ctx context.Context, machine string) ([]PatroniNode, error)
+	// Hostless reports that the restore reaches no machine, so that only the answers of the programs count.
+	Hostless bool
 }
 
 // A Record is what a backup or a captured change has of an agent's programs. It has either Observed or Put.
@@ -197,6 +199,9 @@ type Baseline struct {
 	Data    json.RawMessage `json:"data,omitempty"`    // what the kind needs in Verify
 	// Gone are those of Missing that [Known].Gone gives up. They are not stored, because that counts for one call.
 	Gone []string `json:"-"`
+	// Awaited describes each program that must report before a leader is chosen, for a person to confirm that the list
+	// is complete. Only [Known].Hostless sets it.
+	Awaited []string `json:"awaited,omitempty"`
 	// Warnings are what a person must do before etcd opens.
 	Warnings []string `json:"warnings,omitempty"`
 	// Served reports that etcd has served since the plan. The restore sets it if it replaces a cluster that serves, and

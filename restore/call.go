@@ -34,6 +34,8 @@ type call struct {
 
 	isLive bool // a new plan is that of a live drill
 
+	isHostless bool // no host is reached: a person takes the database to the members, and starts them
+
 	lacksQuorum bool // of the cluster that retired members are to be added to
 }
 

@@ -169,7 +169,7 @@ type remindedAgent struct {
 
 func (a remindedAgent) Gate(ctx context.Context, known agents.Known) (agents.Baseline, error) {
 	known.Recent, known.Time, known.PatroniNodes = a.known.Recent, a.known.Time, a.known.PatroniNodes
-	known.Gone = a.known.Gone
+	known.Gone, known.Hostless = a.known.Gone, a.known.Hostless
 	return a.Agent.Gate(ctx, known)
 }
 
@@ -179,11 +179,11 @@ func (ro *roster) remindAgents(ctx context.Context, plan *Plan) []agents.Configu
 	all := slices.Clone(ro.Agents)
 	for i, c := range all {
 		known := agents.Known{Time: plan.Source.Time, PatroniNodes: ro.AgentOptions.PatroniNodes,
-			Gone: slices.Collect(maps.Values(ro.goneMachines(plan)))}
+			Gone: slices.Collect(maps.Values(ro.goneMachines(plan))), Hostless: ro.isHostless}
 		known.Recent = func() (own []json.RawMessage, complete bool) {
 			facts, complete := read()
 			for _, f := range facts {
-				if f.Name == c.Name {
+				if agentrecords.MayDescribe(f, c) {
 					own = append(own, f.Data)
 				}
 			}

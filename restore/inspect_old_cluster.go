@@ -89,7 +89,7 @@ func (ar *archive) addOwnHistory(ctx context.Context, h *storedHistory) error {
 // checkOldCluster warns if the old cluster still serves. The new one can be built all the same.
 func (fl *fleet) checkOldCluster(ctx context.Context) []Check {
 	e := fl.Elsewhere
-	if e == nil {
+	if e == nil || fl.isHostless {
 		return nil
 	}
 	check := Check{Name: "old cluster", Status: CheckUnknown,

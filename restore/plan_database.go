@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -152,11 +153,11 @@ func (pr *preparer) editDatabase(ctx context.Context, plan *Plan, p *preparedFil
 		o.Edits = append(o.Edits, dbfile.Edit{Key: []byte(e.Key), Value: e.Value, Delete: e.Value == nil})
 	}
 	for _, m := range plan.Members {
-		o.Members = append(o.Members, dbfile.Member{Name: m.Name, PeerURLs: []string{m.PeerURL}})
+		o.Members = append(o.Members, dbfile.Member{Name: m.Name, PeerURLs: strings.Split(m.PeerURL, ",")})
 	}
 	pr.Progress.Start("edit", report.Size)
 	var disk errgroup.Group
-	if slices.ContainsFunc(pr.targets(), func(m Placed) bool { return m.Host == HostLocal }) {
+	if slices.ContainsFunc(plan.Members, func(m Member) bool { return m.Host == HostLocal }) {
 		o.Syncs = &disk
 	}
 	result, err := pr.rebuildFile(ctx, p, o, &disk)

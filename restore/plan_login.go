@@ -11,6 +11,12 @@ import (
 // orLaterBackup ends the detail of a wrong password. Only a restore has these flags.
 const orLaterBackup = ", or choose a later backup with --at, or keep the configured one with restore " + passwordFlag
 
+// needsLogin reports whether a plan is useless without a login to its cluster. Without hosts, the data dirs work
+// without a proof, unless they hold agents.
+func (pl *planner) needsLogin(plan *Plan) bool {
+	return !pl.isHostless || pl.answers.SetPassword || len(pl.roster.heldAgents(plan)) > 0
+}
+
 // checkStoredLogin returns a failed check if no user is configured and the manifest shows that the restored cluster
 // needs one.
 func (pl *planner) checkStoredLogin(src *databaseSource) []Check {

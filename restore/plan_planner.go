@@ -46,7 +46,7 @@ func (pl *planner) newPlan(kind PlanKind) (Plan, error) {
 	plan := Plan{Format: PlanFormat, Run: catalog.NewID(catalog.KindRun), Kind: kind, Cluster: pl.Cluster,
 		Started: pl.Now().UTC(),
 		Request: Request{At: pl.At, From: pl.From, Answers: pl.answers, ReplaceHealthy: pl.ReplaceHealthy == pl.Cluster},
-		Without: pl.without, Bump: Bump, Token: "requorum-" + hex.EncodeToString(token)}
+		Without: pl.without, Hostless: pl.isHostless, Bump: Bump, Token: "requorum-" + hex.EncodeToString(token)}
 	if pl.Elsewhere != nil {
 		plan.Elsewhere = pl.Elsewhere.Cluster
 	}
@@ -88,27 +88,35 @@ func (pl *planner) planOn(ctx context.Context, plan *Plan, choose chooser) (*pre
 	if err != nil {
 		return nil, err
 	}
+	if err := pl.completePlan(ctx, plan, g, p, db); err != nil {
+		p.close()
+		return nil, err
+	}
+	plan.recordStep(StepPrepare, begun, pl.Now())
+	return p, nil
+}
+
+// completePlan compares the open database of the source with all that is known, and prepares it for the new members.
+func (pl *planner) completePlan(ctx context.Context, plan *Plan, g *groundwork, p *preparedFile,
+	db *state.Database) error {
 	plan.Source = g.src.Source // fetching may have added to it
 	plan.Source.Revision = db.State.Revision
 	if g.src.isSalvaged {
 		plan.Format = max(plan.Format, salvagedFormat)
 	}
 	g.facts.Source.Gap = g.src.Gap
-	err = pl.compareWithKnown(ctx, plan, g, p.path, db)
+
+	err := pl.compareWithKnown(ctx, plan, g, p.path, db)
 	pl.spool.closeProbe()
-	if err == nil {
-		err = pl.disks.noteDisks(ctx, plan, g.o)
-	}
-	if err == nil {
-		plan.raiseRevision(g.o, db.Whole.Revision)
-		err = pl.planDatabase(ctx, plan, g, p, db.State)
-	}
 	if err != nil {
-		p.close()
-		return nil, err
+		return err
 	}
-	plan.recordStep(StepPrepare, begun, pl.Now())
-	return p, nil
+	if err := pl.disks.noteDisks(ctx, plan, g.o); err != nil {
+		return err
+	}
+
+	plan.raiseRevision(g.o, db.Whole.Revision)
+	return pl.planDatabase(ctx, plan, g, p, db.State)
 }
 
 // openSource chooses the source, and opens its database. Only that shows the revision of a disk with all of its log. If
@@ -188,7 +196,9 @@ func (pl *planner) planSource(ctx context.Context, plan *Plan, g *groundwork, ch
 	}
 	plan.survivesKill = o.survivesKill()
 	plan.Checks = append(plan.Checks, pl.checkVersion(plan, o, g.src))
-	plan.Checks = append(plan.Checks, pl.checkStoredLogin(g.src)...)
+	if pl.needsLogin(plan) {
+		plan.Checks = append(plan.Checks, pl.checkStoredLogin(g.src)...)
+	}
 	isOnlyServing := len(o.healthy) > 0 && failedChecks(plan.Checks) == nil &&
 		!d.Refuses(decide.ForeignData, decide.LostWrites)
 	// A file is on this machine, and only its database lists the members.
@@ -276,7 +286,11 @@ func (pl *planner) checkDatabase(ctx context.Context, plan *Plan, g *groundwork,
 		plan.Checks = append(plan.Checks, Check{Name: string(w.Rule), Status: CheckWarning, Detail: w.String()})
 		pl.warnIfUnseen(w.String())
 	}
-	plan.Checks = slices.Concat(plan.Checks, pl.checkFile(p, report), pl.fleet.checkSizes(g.o, report.CompactSize))
+	plan.Checks = append(plan.Checks, checkFile(report)...)
+	if pl.needsLogin(plan) {
+		plan.Checks = append(plan.Checks, pl.checkLogin(p, report))
+	}
+	plan.Checks = append(plan.Checks, pl.fleet.checkSizes(g.o, report.CompactSize)...)
 	pl.planLocks(plan, g.o)
 	found.keys, err = pl.preparer.decideKeys(plan, report.Index)
 	return found, err
@@ -340,8 +354,8 @@ func (p *Plan) raiseRevision(o *observation, database int64) {
 	p.Highest, p.HighestFrom, p.TargetRevision = highest.Revision, highest.From, highest.Revision+p.Bump
 }
 
-// checkFile checks what only the database file contains: alarms, a downgrade, users.
-func (pl *planner) checkFile(p *preparedFile, report dbfile.Report) (checks []Check) {
+// checkFile checks what only the database file contains: alarms, and a downgrade.
+func checkFile(report dbfile.Report) (checks []Check) {
 	checks = append(checks, Check{Name: "database", Status: CheckOK, Detail: fmt.Sprintf("revision %d, %s, %s",
 		report.Revision, catalog.Count(report.Keys, "key"), catalog.Size(report.Size))})
 	for _, a := range report.Alarms {
@@ -364,7 +378,7 @@ func (pl *planner) checkFile(p *preparedFile, report dbfile.Report) (checks []Ch
 			Detail: "a downgrade was under way in the " +
 				"source; its mark is removed"})
 	}
-	return append(checks, pl.checkLogin(p, report))
+	return checks
 }
 
 // failedChecks returns an error if a check has failed.

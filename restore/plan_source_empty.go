@@ -133,7 +133,8 @@ func (ar *archive) tryBackup(ctx context.Context, snap catalog.Snapshot) error {
 // suggestEmpty adds the command for a new, empty cluster to the error that nothing can be restored, unless that command
 // would be refused because of what is left of the old cluster, or because of the configured agents.
 func (sf *sourceFinder) suggestEmpty(ctx context.Context, history *storedHistory, o *observation, err error) error {
-	if !errors.Is(err, ErrNothingToRestore) || sf.At != "" || sf.Elsewhere != nil || sf.Sandbox || len(o.healthy) > 0 {
+	replacesMembers := sf.Elsewhere == nil && !sf.Sandbox && !sf.isHostless
+	if !errors.Is(err, ErrNothingToRestore) || sf.At != "" || !replacesMembers || len(o.healthy) > 0 {
 		return err
 	}
 	patroni := false // a configured scope, which always has keys

@@ -80,6 +80,9 @@ func (q oneStage) Done(stage, detail string) {
 // liveSource returns what has the changes after the newest backup: the cluster if it serves, else the best disk.
 func (sf *sourceFinder) liveSource(ctx context.Context, history *storedHistory, o *observation) (
 	*databaseSource, error) {
+	if sf.isHostless {
+		return nil, errors.New("only the stores are read")
+	}
 	if sf.Elsewhere != nil {
 		return runningSource(ctx, sf.Elsewhere.Connect)
 	}

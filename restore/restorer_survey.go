@@ -223,7 +223,8 @@ func (s *survey) tryDatabase(ctx context.Context) (err error) {
 	stored.hasFiles = stored.hasFiles || len(s.g.src.from.Manifest.MissingFiles) > 0
 	s.addStoredKeys(stored)
 	if s.Sandbox {
-		s.plan.Checks = append(s.plan.Checks, s.checkFile(p, db.State)...)
+		s.plan.Checks = append(s.plan.Checks, checkFile(db.State)...)
+		s.plan.Checks = append(s.plan.Checks, s.checkLogin(p, db.State))
 		return nil
 	}
 	found, err := s.checkDatabase(ctx, s.plan, s.g, p, db.State)

@@ -67,6 +67,8 @@ type execution struct {
 	backup    string
 	raftTerm  uint64
 	partly    []omission // what was not done beside a proven restore
+
+	unrecorded string // see [Report].Unrecorded
 }
 
 // confirm asks the ordinary question and, if the answer is yes, executes the plan.
@@ -199,7 +201,7 @@ func (x *execution) runStep(ctx context.Context, step *Step) error {
 	}
 	step.Done = x.Now().UTC()
 	x.Progress.Done(string(step.Kind), detail)
-	if step.Kind == StepEnd {
+	if step.Kind == StepEnd || x.isHostless {
 		return nil
 	}
 	return x.savePlan(ctx)

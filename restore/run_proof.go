@@ -102,7 +102,7 @@ func (x prover) proveOnce(ctx context.Context, c *cluster.Client) (members int, 
 
 // announceServing reports that the outage of etcd has ended. The rest of the run can take as long again.
 func (x prover) announceServing() {
-	if !x.Sandbox {
+	if !x.Sandbox && !x.isHostless {
 		x.Progress.Say("      etcd serves clients now; the checks continue")
 	}
 }
@@ -205,7 +205,7 @@ type exitRecord struct {
 func (x prover) checkRunning(ctx context.Context, targets []Placed, statuses []cluster.MemberStatus,
 	looks map[string]exitRecord) error {
 	for i, m := range targets {
-		if statuses[i].Err == nil {
+		if statuses[i].Err == nil || x.isHostless {
 			delete(looks, m.Name)
 			continue
 		}

@@ -89,12 +89,17 @@ func (x recorder) lineReason() string {
 	return reason
 }
 
-// end writes the record, releases the holds, and unlocks every member.
-func (x recorder) end(ctx context.Context) error {
+// writeRecord writes the record of a run that has ended.
+func (x recorder) writeRecord(ctx context.Context) {
 	report := x.reporter().report(nil)
 	if err := x.Repository.Record(ctx, x.runRecord(report, "")); err != nil {
 		x.partly = append(x.partly, omit("other", "the record of this run could not be written to every store: %v", err))
 	}
+}
+
+// end writes the record, releases the holds, and unlocks every member.
+func (x recorder) end(ctx context.Context) error {
+	x.writeRecord(ctx)
 	if err := x.releaseHolds(ctx, x.plan.Run); err != nil {
 		x.partly = append(x.partly, omit("other", "a hold could not be released in every store: %v", err))
 	}

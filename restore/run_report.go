@@ -55,6 +55,9 @@ func (x reporter) describeLeftOut() (partly []omission) {
 	})
 	switch {
 	case x.plan.Kind == PlanReplace:
+	case x.isHostless && len(out) > 0:
+		partly = append(partly, omit("other", "%s left out; add each later with etcdctl member add, on an empty data dir, "+
+			"and after etcdctl member remove if the cluster lists it", strings.Join(out, ", ")))
 	case x.plan.retires():
 		var names []string
 		for _, m := range x.targets() {
@@ -198,7 +201,7 @@ func (x reporter) report(failure error) Report {
 		Without: p.Without, Discarded: p.Discards, Partly: partly,
 		Notes:       slices.Concat(p.Notes, x.describeWatches(), partly),
 		PartlyKinds: kinds, Gone: x.goneMachines(x.plan), Started: p.Started,
-		Ended: now.UTC()}
+		Ended: now.UTC(), Unrecorded: x.unrecorded}
 	if p.reverts() || p.abandons() {
 		r.Kind, r.Effect = PlanRollback, nil
 	}

@@ -80,6 +80,8 @@ func (p *Plan) kind() *runKind {
 		return &rollbackRun
 	case p.Live != nil:
 		return &liveRun
+	case p.Hostless:
+		return &hostlessRun
 	}
 	return &restoreRun
 }

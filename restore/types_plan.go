@@ -78,6 +78,8 @@ type Plan struct {
 	Ends string `json:"ends,omitempty"`
 	// Live is set if the run is a live drill.
 	Live *liveState `json:"live,omitempty"`
+	// Hostless means that the plan is from [PlanHostless]. It has seen no disk, and is in no journal.
+	Hostless bool `json:"hostless,omitempty"`
 
 	Steps []Step `json:"steps"`
 }

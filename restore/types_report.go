@@ -42,6 +42,8 @@ type Report struct {
 	Discarded       *Discards        `json:"discarded,omitempty"`
 	// Gone has the names and addresses of the machines that --gone has given up, by their members.
 	Gone map[string][]string `json:"gone,omitempty"`
+	// Unrecorded is why [ProveHostless] has written nothing to the stores, or "".
+	Unrecorded string `json:"unrecorded,omitempty"`
 	// What was not done beside a proven restore; also among Notes.
 	Partly []string `json:"partly,omitempty"`
 	// PartlyKinds has the kind of each entry of Partly: "left_out", "no_first_backup", "down" or "other".

@@ -85,24 +85,47 @@ func (s *scope) facts() Facts {
 	return f
 }
 
-// recallMembers adds the names and addresses of the members that a recent backup has. It reports whether the scope may
-// be in use.
+// recallMembers adds the names and addresses of the members that recent backups have: those of the newest backup with
+// members if the scope has no nodes, and all of them if no disk can be read. It reports whether the scope may be in
+// use.
 func (s *scope) recallMembers(where agents.Known) bool {
-	if where.Recent == nil {
-		return false
+	hasEnough := func() bool { return s.hasNodes() && !where.Hostless }
+	if where.Recent == nil || hasEnough() {
+		return s.hasNodes()
 	}
+
 	observed, complete := where.Recent()
 	for _, data := range observed {
-		var f Facts
-		if json.Unmarshal(data, &f) != nil || s.hasNodes() {
-			continue
+		if hasEnough() {
+			break
 		}
-		for _, m := range f.Members {
-			value, _ := json.Marshal(member{APIURL: m.REST, Version: m.Version}) // strings always marshal
-			s.members[m.Name] = &mvccpb.KeyValue{Value: value}
+		facts, _ := s.findFacts(data)
+		for _, m := range facts.Members {
+			if s.members[m.Name] == nil {
+				value, _ := json.Marshal(member{APIURL: m.REST, Version: m.Version}) // strings always marshal
+				s.members[m.Name] = &mvccpb.KeyValue{Value: value}
+			}
 		}
 	}
-	return s.isInUse() || !complete && s.systemID() != ""
+
+	mayBeInUnreadBackup := !complete && s.systemID() != ""
+	return s.isInUse() || mayBeInUnreadBackup
+}
+
+// findFacts returns the facts of this scope in the result of [Scope.Observe] or of [Unconfigured.Observe].
+func (s *scope) findFacts(observed json.RawMessage) (own Facts, found bool) {
+	if json.Unmarshal(observed, &own) == nil {
+		return own, true
+	}
+
+	var all []Facts
+	_ = json.Unmarshal(observed, &all) // damaged facts name no scope
+	for _, f := range all {
+		if f.Scope == s.name() {
+			return f, true
+		}
+	}
+	return Facts{}, false
 }
 
 func (s syncState) standbys() []string {

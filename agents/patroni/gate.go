@@ -115,6 +115,8 @@ type baseline struct {
 	Silence *silence `json:"silence,omitempty"`
 	// Gone are the machines that the plan gives up. They only change its text.
 	Gone machines `json:"gone,omitempty"`
+	// Hostless reports that no disk can be read, so that every node must report before one is released.
+	Hostless bool `json:"hostless,omitempty"`
 }
 
 // isPaused reports whether the scope was paused when the agents were asked.
@@ -243,9 +245,9 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 			s = readScope(a.dir, where.Keys(a.dir))
 		}
 		marks := findMarks(s, where) // before the nodes are asked, so that their answers are later
-		mayBeUsed := s.hasNodes() || s.recallMembers(where)
-		known, answers, leader = a.findNodes(ctx, s, marks)
-		known.Gone = where.Gone
+		mayBeUsed := s.recallMembers(where)
+		known, answers, leader = a.findNodes(ctx, s, marks, a.expectsLeadersSince(where))
+		known.Gone, known.Hostless = where.Gone, where.Hostless
 		if !slices.ContainsFunc(answers, func(w answer) bool { return w.err == nil }) {
 			known.Unused = !mayBeUsed
 			disks := a.readSilentDisks(ctx, answers, where.PatroniNodes)
@@ -262,9 +264,21 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 		}
 	}
 	base.Detail, base.Warnings = known.describe(answers), known.warnings(answers)
+	if known.Hostless {
+		base.Awaited = known.describeNodes(answers)
+	}
 	var err error
 	base.Data, err = json.Marshal(known)
 	return base, err
+}
+
+// expectsLeadersSince returns from when on the leaders in the history count as nodes of the scope. The history never
+// forgets a node, so only a list that a person has written or confirmed shows that an earlier one was removed.
+func (a *Scope) expectsLeadersSince(where agents.Known) time.Time {
+	if len(a.rest) > 0 || where.Hostless {
+		return time.Now().Add(-24 * time.Hour)
+	}
+	return time.Time{}
 }
 
 // newestStored returns the newest timeline that the stored states show, or 0.
@@ -302,13 +316,10 @@ func (a *Scope) hasOtherSettings(ctx context.Context, known baseline, answers []
 
 // findNodes asks the expected nodes, and those that they name. s has the keys of the backup. leader is the node that
 // has the leader key as far as the nodes still know, or "".
-func (a *Scope) findNodes(ctx context.Context, s *scope, marks []mark) (
+func (a *Scope) findNodes(ctx context.Context, s *scope, marks []mark, since time.Time) (
 	known baseline, answers []answer, leader string,
 ) {
-	var since time.Time
-	if len(a.rest) > 0 { // history never forgets a node, so rest is the only way to declare it removed
-		since = time.Now().Add(-24 * time.Hour)
-	} else {
+	if len(a.rest) == 0 {
 		a = a.withAgentsOf(baseline{Asked: slices.Sorted(maps.Values(s.registered()))})
 	}
 	var wait sync.WaitGroup
@@ -422,6 +433,11 @@ func (b *baseline) describe(answers []answer) string {
 	} else if b.lacksOnlyGoneNodes(answers) {
 		said[0] = "the last primary may be gone, so the most advanced remaining node is promoted"
 	}
+	return strings.Join(append(said, b.describeNodes(answers)...), "; ")
+}
+
+// describeNodes returns a phrase about each node of the scope.
+func (b *baseline) describeNodes(answers []answer) (said []string) {
 	for _, w := range answers {
 		switch one := w.nodeState(b.node(w.base).Name); {
 		case w.err != nil:
@@ -437,5 +453,5 @@ func (b *baseline) describe(answers []answer) string {
 	for _, name := range b.Unasked {
 		said = append(said, name+" is a node of the scope that was not asked")
 	}
-	return strings.Join(said, "; ")
+	return said
 }

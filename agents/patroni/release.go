@@ -145,6 +145,10 @@ func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string
 
 // lead returns the next changes on the way to a primary with the leader key, and what the scope waits for.
 func (r *release) lead(s *sample, h hold, nodes []contender) ([]agents.Change, string) {
+	unheard := r.findUnheard(s, h, nodes)
+	if len(unheard) > 0 && !r.givesUp {
+		return nil, adviseUnheard(unheard, s.scope)
+	}
 	if s.scope.config.isStandby() && s.isAnswered() {
 		return r.endStandby(s, h, nodes)
 	}
@@ -238,7 +242,7 @@ func (r *release) describePause() string {
 func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, string) {
 	c, waited := choose(nodes, r.base.Then), s.at.Sub(r.done.HealthyAt)
 	if h.Released == "" || h.GivenUp != "" {
-		c = r.hearOthers(c, nodes, waited)
+		c = r.hearAll(r.hearOthers(c, nodes, waited), nodes)
 	}
 	for _, n := range nodes { // the fence takes a name, which may belong to another address by now
 		decides := c.best != nil && (n.evidence == proven || n.URL == c.best.URL)

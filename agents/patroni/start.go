@@ -42,7 +42,7 @@ func (b baseline) canLastPrimaryLead() bool {
 // CompareWith is for requorum's own commands.
 func (a *Scope) CompareWith(ctx context.Context, kv agents.Reader) roles.Comparison {
 	s := readScope(a.dir, kv.Keys(a.dir))
-	known, answers, leader := a.findNodes(ctx, s, nil)
+	known, answers, leader := a.findNodes(ctx, s, nil, a.expectsLeadersSince(agents.Known{}))
 	missing := known.addAnswers(answers, leader, false)
 	if later := known.findLaterThan(s); later != "" {
 		return roles.Comparison{Later: later}

@@ -2,7 +2,6 @@ package patroni
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -65,7 +64,8 @@ func furthestMark(dir string, records []agents.Record) (furthest mark) {
 			if facts.TimelineBegan == "" && facts.Timeline == backup.Timeline {
 				facts.TimelineBegan = backup.TimelineBegan
 			}
-		} else if json.Unmarshal(r.Observed, &facts) == nil {
+		} else if observed, found := s.findFacts(r.Observed); found {
+			facts = observed
 			backup = facts
 		}
 		if m := facts.mark(r.Time); m.Position.isKnown() && !m.Position.less(furthest.Position) {

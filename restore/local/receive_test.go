@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/sys/selinux"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -107,7 +108,7 @@ func TestLabel(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, t.TempDir())
 			r.old()
-			if err := unix.Lsetxattr(r.member.DataDir, selinux, label, 0); err != nil {
+			if err := unix.Lsetxattr(r.member.DataDir, selinux.Attribute, label, 0); err != nil {
 				t.Skipf("labels cannot be set here: %v", err)
 			}
 			if lost {
@@ -123,7 +124,7 @@ func TestLabel(t *testing.T) {
 			}
 			for _, path := range []string{"", "member/snap/db", "member/wal"} {
 				got := make([]byte, 100)
-				n, err := unix.Lgetxattr(filepath.Join(r.member.DataDir+".staged-"+r.run, path), selinux, got)
+				n, err := unix.Lgetxattr(filepath.Join(r.member.DataDir+".staged-"+r.run, path), selinux.Attribute, got)
 				if err != nil || !bytes.Equal(got[:max(n, 0)], label) {
 					t.Errorf("%q has the label %q, %v", path, got[:max(n, 0)], err)
 				}

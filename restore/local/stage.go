@@ -16,6 +16,7 @@ import (
 	"syscall"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/sys/selinux"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -174,7 +175,7 @@ func (p *memberDirs) moveDatabase(dir dbfile.MemberDir, path string) (moved bool
 	if err := dbfile.StageMoved(dir, p.partialDB()); err != nil {
 		return false, err
 	}
-	return true, copyLabel(dir.DataDir, dir.DataDir) // not that of where the file was
+	return true, selinux.CopyLabel(dir.DataDir, dir.DataDir) // not that of where the file was
 }
 
 // recordStaged records the staged units.
@@ -246,7 +247,7 @@ func (p *memberDirs) copyOwner(ctx context.Context, staged, live string) error {
 	if err := os.Chmod(staged, mode); err != nil {
 		return err
 	}
-	if err := copyLabel(staged, live); err != nil {
+	if err := selinux.CopyLabel(staged, live); err != nil {
 		return err
 	}
 	return dbfile.Sync(staged)

@@ -28,11 +28,21 @@ type Source struct {
 	Create func(size int64) (*os.File, error)
 }
 
+// MayDescribe reports whether the facts of a backup can be about the programs of an agent. A backup that was taken
+// without this agent has them among the unconfigured programs of their kind.
+func MayDescribe(f catalog.AgentFacts, c agents.Configured) bool {
+	return f.Name == c.Name || f.Name == c.Kind+" (unconfigured)"
+}
+
 // Read returns the records by Configured.Name, the oldest first. With an error, it returns those that it could read.
 func (s Source) Read(ctx context.Context, configured []agents.Configured) (map[string][]agents.Record, error) {
 	records := map[string][]agents.Record{}
 	for _, f := range s.Facts.Agents {
-		records[f.Name] = []agents.Record{{Time: s.Backup.Time, Observed: f.Data}}
+		for _, c := range configured {
+			if MayDescribe(f, c) {
+				records[c.Name] = append(records[c.Name], agents.Record{Time: s.Backup.Time, Observed: f.Data})
+			}
+		}
 	}
 	prefixes := map[string][]string{}
 	for _, c := range configured {

@@ -3,9 +3,11 @@ package decide
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/requorum/requorum/internal/history/effect"
 	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // A Loss is what a command gives up if it installs its source.
@@ -94,4 +96,15 @@ func Highest(disks []lineage.Disk, sightings ...Sighting) (highest Sighting) {
 		}
 	}
 	return highest
+}
+
+// UnrecordedRaise returns how much further the revision is raised if an earlier restore may have left no record. It
+// grows with the time since the last backup, faster than a control plane writes.
+func UnrecordedRaise(backups []catalog.Snapshot, now time.Time) int64 {
+	if len(backups) == 0 {
+		return 0
+	}
+
+	last := slices.MaxFunc(backups, func(a, b catalog.Snapshot) int { return a.Time.Compare(b.Time) })
+	return max(0, now.Sub(last.Time).Milliseconds())
 }

@@ -117,14 +117,10 @@ func (o Options) decide(ctx context.Context, p state.Point, db *state.Database) 
 	return d, agents.JoinRefusals(d.Refusals)
 }
 
-// raise returns a revision above all that clients can have seen. Nothing records that an earlier file was restored, so
-// the result also grows with the time since the last backup, faster than a control plane writes.
+// raise returns a revision above all that clients can have seen.
 func raise(ctx context.Context, f *state.Finder, revision int64) int64 {
-	at := f.Now
 	for _, s := range f.Snaps {
-		if revision = max(revision, s.Revision); at.Equal(f.Now) || s.Time.After(at) {
-			at = s.Time
-		}
+		revision = max(revision, s.Revision)
 	}
 	for _, l := range f.Lines {
 		revision = max(revision, l.FirstRevision)
@@ -134,7 +130,7 @@ func raise(ctx context.Context, f *state.Finder, revision int64) int64 {
 			revision = max(revision, live.Last)
 		}
 	}
-	return revision + restore.Bump + max(0, f.Now.Sub(at).Milliseconds())
+	return revision + restore.Bump + decide.UnrecordedRaise(f.Snaps, f.Now)
 }
 
 // writeSnapshot copies a prepared database to dst, checks it, and adds the checksum that etcdutl expects.

@@ -1,4 +1,4 @@
-package local
+package selinux
 
 import (
 	"bytes"
@@ -11,13 +11,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const selinux = "security.selinux"
+// Attribute is the extended attribute that contains the label of a file.
+const Attribute = "security.selinux"
 
-// copyLabel gives all files in staged the SELinux label of live. If live does not exist, that is the label which the
+// CopyLabel gives all files in staged the SELinux label of live. If live does not exist, that is the label which the
 // policy has for this path. If there is no label, the kernel's own choice stays.
-func copyLabel(staged, live string) error {
+func CopyLabel(staged, live string) error {
 	label := make([]byte, 4096)
-	n, err := unix.Lgetxattr(live, selinux, label)
+	n, err := unix.Lgetxattr(live, Attribute, label)
 	if errors.Is(err, unix.ENOENT) {
 		label = policyLabel(live)
 		n, err = len(label), nil
@@ -32,7 +33,7 @@ func copyLabel(staged, live string) error {
 		if err != nil {
 			return err
 		}
-		if err := unix.Lsetxattr(path, selinux, label[:n], 0); err != nil {
+		if err := unix.Lsetxattr(path, Attribute, label[:n], 0); err != nil {
 			return fmt.Errorf("give %s the SELinux label of %s: %w", path, live, err)
 		}
 		return nil

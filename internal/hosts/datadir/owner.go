@@ -1,0 +1,95 @@
+package datadir
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"syscall"
+
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+)
+
+const rootID = 0
+
+// serviceUser is the user of etcd in the packages of Debian and RHEL, and in the common installers.
+const serviceUser = "etcd"
+
+// An Owner is the user and the group of files.
+type Owner struct{ uid, gid int }
+
+// String returns the name of the user, or its number if it has no name.
+func (o Owner) String() string {
+	id := strconv.Itoa(o.uid)
+	if u, err := user.LookupId(id); err == nil {
+		return u.Username
+	}
+	return id
+}
+
+// OwnerOf returns the owner of a file, or root if it cannot be read.
+func OwnerOf(path string) Owner {
+	var stat syscall.Stat_t
+	_ = syscall.Stat(path, &stat)
+	return Owner{int(stat.Uid), int(stat.Gid)}
+}
+
+// chooseOwner returns who gets the files of a data dir. Only root can give files away. It prefers any other user to
+// itself, because an etcd that runs as root opens them all the same.
+func chooseOwner(dataDir string) Owner {
+	self := Owner{os.Geteuid(), os.Getegid()}
+	if self.uid != rootID {
+		return self
+	}
+
+	// A new mount point belongs to root, also in a directory of etcd's user.
+	for _, dir := range []string{dataDir, filepath.Dir(dataDir)} {
+		owner := OwnerOf(nearestExisting(dir))
+		if owner.uid != rootID {
+			return owner
+		}
+	}
+
+	u, err := user.Lookup(serviceUser)
+	if err != nil {
+		return self
+	}
+	uid, uidErr := strconv.Atoi(u.Uid)
+	gid, gidErr := strconv.Atoi(u.Gid)
+	if errors.Join(uidErr, gidErr) != nil {
+		return self
+	}
+	return Owner{uid, gid}
+}
+
+// takeTree gives the owner a directory with all that it contains, and syncs the change to disk.
+func (o Owner) takeTree(dir string) error {
+	if o.uid == os.Geteuid() {
+		return nil
+	}
+
+	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if err := os.Lchown(path, o.uid, o.gid); err != nil {
+			return err
+		}
+		return dbfile.Sync(path)
+	})
+}
+
+// takeDir gives the owner an existing directory, with the mode that etcd asks for. A directory that this user may not
+// change stays as it is, such as a volume that root has opened to a group.
+func (o Owner) takeDir(dir string) error {
+	err := os.Chmod(dir, 0o700)
+	if errors.Is(err, fs.ErrPermission) {
+		return nil
+	}
+	if err != nil || OwnerOf(dir).uid == o.uid {
+		return err
+	}
+	return os.Chown(dir, o.uid, o.gid)
+}

@@ -1,0 +1,146 @@
+// Package datadir writes the data dir of one etcd member into a place without data, on this machine.
+//
+// Everything is built under a hidden name, and gets its own name by one rename. So a killed process leaves either no
+// member or a whole one, and the next call removes what is unfinished.
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/safetext"
+)
+
+// memberDir is the directory in a data dir that contains all of etcd's files.
+const memberDir = "member"
+
+// A Place is where a member keeps its files. Its paths are absolute.
+type Place struct {
+	dataDir string
+	walDir  string
+}
+
+// NewPlace returns the place with etcd's --data-dir and --wal-dir. walDir can be empty.
+func NewPlace(dataDir, walDir string) (p Place, err error) {
+	if walDir == "" {
+		walDir = filepath.Join(dataDir, memberDir, "wal")
+	}
+	if p.dataDir, err = filepath.Abs(dataDir); err != nil {
+		return Place{}, err
+	}
+	if p.walDir, err = filepath.Abs(walDir); err != nil {
+		return Place{}, err
+	}
+
+	if disk.IsInside(filepath.Join(p.dataDir, memberDir, "snap"), p.walDir) {
+		return Place{}, fmt.Errorf("--wal-dir %s contains the database: name the directory that etcd has as --wal-dir",
+			walDir)
+	}
+	return p, nil
+}
+
+// MemberFile returns the path of a file beside etcd's own directories, where etcd ignores it.
+func MemberFile(dataDir, name string) string { return filepath.Join(dataDir, memberDir, name) }
+
+// hasSeparateWAL reports whether the WAL is outside of the member's directory, so that it needs a step of its own.
+func (p Place) hasSeparateWAL() bool {
+	return !disk.IsInside(p.walDir, filepath.Join(p.dataDir, memberDir))
+}
+
+// HasMember reports whether the place has a database and a WAL.
+func (p Place) HasMember() bool {
+	logs, _ := fs.Glob(os.DirFS(p.walDir), "*.wal") // the pattern is valid
+	return len(logs) > 0 && exists(filepath.Join(p.dataDir, memberDir, "snap", "db"))
+}
+
+// Check returns an [agents.Refusal] if the place has data, and another error if this user cannot write a member there.
+// It first removes what killed calls have left.
+func (p Place) Check() error {
+	p.sweep()
+
+	dirs := []string{p.dataDir}
+	if p.hasSeparateWAL() {
+		dirs = append(dirs, p.walDir)
+	}
+	for _, dir := range dirs {
+		if err := p.refuseData(dir); err != nil {
+			return err
+		}
+		if err := checkWritable(dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// refuseData refuses a directory that contains more than a new file system or a new home directory does.
+func (p Place) refuseData(dir string) error {
+	entries, err := os.ReadDir(dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("%w: %s", err, runAsOwner)
+	case err != nil:
+		return err
+	}
+
+	for _, e := range entries {
+		isFurniture := e.Name() == "lost+found" || strings.HasPrefix(e.Name(), ".")
+		leadsToWAL := p.hasSeparateWAL() && disk.IsInside(p.walDir, filepath.Join(dir, e.Name()))
+		if isFurniture || leadsToWAL {
+			continue
+		}
+
+		return agents.Refusal{
+			What: fmt.Sprintf("%s is not empty: it contains %s", dir, safetext.Command(e.Name())),
+			Risk: "that data may be newer than the backup, and is never overwritten",
+		}.Offering(advice.After("move the contents of " + dir + " to another place, and keep them"))
+	}
+	return nil
+}
+
+const runAsOwner = "run this command as the user of etcd, or with sudo"
+
+// checkWritable returns an error unless this user can fill or create a directory.
+func checkWritable(dir string) error {
+	existing := nearestExisting(dir)
+	err := unix.Access(existing, unix.W_OK|unix.X_OK)
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("write to %s: %w: %s", existing, err, runAsOwner)
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("%s is a link to a directory that does not exist: mount or create that", existing)
+	case err != nil:
+		return fmt.Errorf("write to %s: %w", existing, err)
+	}
+
+	owner := OwnerOf(existing)
+	isAnotherUsers := existing == dir && owner.uid != rootID && owner.uid != os.Geteuid()
+	if isAnotherUsers && os.Geteuid() != rootID {
+		return fmt.Errorf("%s belongs to user %s, whose etcd could not open your files: %s", dir, owner, runAsOwner)
+	}
+	return nil
+}
+
+// nearestExisting returns a path if it exists, or else the nearest directory above it that exists.
+func nearestExisting(path string) string {
+	for !exists(path) && path != filepath.Dir(path) {
+		path = filepath.Dir(path)
+	}
+	return path
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
