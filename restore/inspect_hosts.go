@@ -285,7 +285,9 @@ func (fl *fleet) findVersion(o *observation, src *databaseSource) (version strin
 		return lowest, check, nil
 	}
 	if src.serverVersion != "" {
-		check.Status = CheckUnknown
+		if !fl.isHostless { // such a plan never knows more, and names the version beside its members
+			check.Status = CheckUnknown
+		}
 		check.Detail = src.serverVersion + ", as in the source; for another one give --target-version"
 		return src.serverVersion, check, nil
 	}

@@ -77,8 +77,11 @@ func (pl *planner) completeHostless(ctx context.Context, plan *Plan, g *groundwo
 	if err := pl.completePlan(ctx, plan, g, p, db); err != nil {
 		return err
 	}
-	quota := checkQuota("", State{}, plan.Prepared.Size)
-	plan.Checks = append(plan.Checks, quota)
+	plan.Checks = append(plan.Checks, checkQuota("", State{}, plan.Prepared.Size))
+	if pl.Elsewhere == nil {
+		plan.Checks = append(plan.Checks, Check{Name: "old disks", Status: CheckUnknown,
+			Detail: "they were not seen, and may be newer than this state: keep them"})
+	}
 	return pl.preparer.awaitPrediction(ctx, plan, p)
 }
 

@@ -73,7 +73,11 @@ func (p Plan) describeRestore(line lineWriter) {
 	line("opens at", "revision %d, far above the highest known one (%d, from %s), so that no client sees it go back",
 		p.TargetRevision, p.Highest, p.HighestFrom)
 	for _, m := range p.Members {
-		line("member", "%s on %s: %s", m.Name, m.Host, m.DataDir)
+		if p.Hostless {
+			line("member", "%s at %s, for etcd %s", m.Name, m.PeerURL, p.TargetVersion)
+		} else {
+			line("member", "%s on %s: %s", m.Name, m.Host, m.DataDir)
+		}
 	}
 	for _, name := range p.Without {
 		line("left out", "%s", name)
@@ -130,7 +134,7 @@ func nameSome(names []string) string {
 func (p Plan) describeAgents(line lineWriter) {
 	var answered, doubtful []string
 	for _, name := range slices.Sorted(maps.Keys(p.Gate)) {
-		if b := p.Gate[name]; len(b.Missing)+len(b.Warnings) > 0 {
+		if b := p.Gate[name]; len(b.Missing)+len(b.Warnings)+len(b.Awaited) > 0 {
 			doubtful = append(doubtful, name)
 		} else if b.Detail != "" {
 			answered = append(answered, name)

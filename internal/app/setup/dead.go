@@ -75,7 +75,8 @@ func inspectDead(ctx context.Context, f config.Flags, o Options) (*Cluster, erro
 	if err := c.readMembers(ctx, files, wal); err != nil {
 		return nil, ChoiceError(fmt.Sprintf("etcd does not serve on this machine, and its data does not name the "+
 			"members (%s): repair it on the member where an earlier repair ran, or on another one, or give a "+
-			"snapshot: requorum repair --from file:PATH", oneLine(err)))
+			"snapshot: requorum repair --from file:PATH; or write a data dir from requorum's backups: "+
+			"requorum restore --store URL --data-dir DIR", oneLine(err)))
 	}
 	_, id, _ := dbfile.ReadLogIDs(wal) // or 0
 	here := slices.IndexFunc(c.members, func(m foundMember) bool { return id != 0 && m.ID == id || m.isRunBy(own) })

@@ -185,6 +185,11 @@ func findUnreachableHosts(f Facts, r Request) []Finding {
 	if slices.ContainsFunc(hosts, Voter.answers) || len(hosts) == len(f.Cluster.Idle) && !f.Cluster.Serves() {
 		found.answers = []advice.Choice{advice.After("repair what keeps requorum from " + names)}
 	}
+
+	lacksMostHosts := len(hosts) >= lineage.Majority(f.Cluster.Size)
+	if lacksMostHosts && r.Action == Restore && r.Target == nil && !f.Cluster.Serves() {
+		found.otherwise = []advice.Choice{OfferDataDir(advice.Choice{Command: r.restoreOfSameState()})}
+	}
 	return []Finding{found}
 }
 

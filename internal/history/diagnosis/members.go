@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/etcd/fatal"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/text/advice"
 )
 
@@ -263,8 +264,7 @@ func (f Facts) readDisks() []advice.Choice {
 				OnlyIf("they still have etcd's data, because one without it can found an empty cluster"),
 				d.Steps(f.Cluster).OnlyIf("most servers have lost their data, or stay off")}
 		}
-		add := f.run("init").After("start no member yet; log in as root on the machine of a member").
-			Noting("adds the members to the configuration")
+		add := decide.OfferInit(f.Cluster)
 		add.Then = new(f.run("repair"))
 		return []advice.Choice{add}
 	case HostsFail:

@@ -201,6 +201,12 @@ func (c *cluster) describeAnswers() Cause {
 		found = append(found, fmt.Sprintf("%d of %d voting members are not among the endpoints", c.Unasked, c.size))
 	}
 	cause := Cause{Kind: Unknown, What: "quorum lost: " + strings.Join(found, "; "), Otherwise: c.readDisks()}
+	switch withoutHosts := decide.OfferDataDir(c.run("restore")); {
+	case c.Hosts.Access == NoMembers && c.Hosts.Distribution == "":
+		cause.Otherwise = slices.Insert(cause.Otherwise, 0, withoutHosts)
+	case c.Hosts.Access == HostsFail:
+		cause.Otherwise = append(cause.Otherwise, withoutHosts)
+	}
 	if c.quorum() == decide.QuorumUnknown {
 		cause.What = "it is unknown whether the cluster serves: " + cmp.Or(strings.Join(found, "; "), "no member was asked")
 	}

@@ -44,14 +44,6 @@ type Request struct {
 	Confirm func(context.Context, restore.Plan, Questions) error
 }
 
-// Questions are what only a person can confirm.
-type Questions struct {
-	// Silent are the old members that do not answer, and that no one has fenced. They must stay stopped.
-	Silent []string
-	// HasPatroni means that the plan's list of nodes must be complete.
-	HasPatroni bool
-}
-
 // A Result is what a call has written.
 type Result struct {
 	Plan restore.Plan `json:"plan"`
@@ -149,7 +141,7 @@ func (c *firstCall) FindAgents(keys agents.Reader) ([]agents.Configured, error) 
 // Deliver asks, checks once more that no member runs, and writes the data dir or the file of the decision.
 func (c *firstCall) Deliver(ctx context.Context, plan restore.Plan, database string) error {
 	c.decision.Plan = plan
-	hasPatroni := !c.isCopy() && holdsClients(plan)
+	hasPatroni := !c.isCopy() && HoldsClients(plan)
 	isOneCall := c.isAlone && !hasPatroni
 	if !isOneCall && c.request.FileDir == "" {
 		return ErrNeedsDecision
@@ -186,8 +178,8 @@ func (c *firstCall) Deliver(ctx context.Context, plan restore.Plan, database str
 	return nil
 }
 
-// holdsClients reports whether the database of a plan keeps clients from electing a leader until [Finish].
-func holdsClients(plan restore.Plan) bool {
+// HoldsClients reports whether the database of a plan keeps clients from electing a leader until [Finish].
+func HoldsClients(plan restore.Plan) bool {
 	return slices.ContainsFunc(plan.Edits, func(e restore.EditNote) bool { return e.Action == "write" })
 }
 

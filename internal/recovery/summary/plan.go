@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/k8s/kube"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -21,6 +22,9 @@ const stillServes = "the cluster still serves"
 func (w *Writer) Plan(p restore.Plan) {
 	w.plan = p
 	switch {
+	case p.Hostless && w.resumes: // its first call has shown the rest
+		w.line("Prove the restore of %s from %s", p.Cluster, w.describeSource(p))
+		return
 	case p.Replace != nil && p.Abandoned:
 		w.line("Abandon the replacement of member %s of %s", p.Replace.Member, p.Cluster)
 	case p.Replace != nil && len(p.Replace.Serving) == 0:
@@ -111,6 +115,8 @@ func (w *Writer) describeCluster(p restore.Plan) {
 	switch {
 	case w.resumes:
 		w.line("  This continues run %s of %s.", p.Run, Moment(p.Started, w.Now))
+	case p.Hostless:
+		w.describeNewMembers(p)
 	case p.LastServed.Basis == stillServes:
 		w.line("  etcd still serves clients. It will be stopped on %s, and the old data is kept.", members)
 	case p.Elsewhere != "":
@@ -120,6 +126,15 @@ func (w *Writer) describeCluster(p restore.Plan) {
 	default:
 		w.line("  No quorum answers on %s. The old data on %s is kept.", members, join(disks))
 	}
+}
+
+// describeNewMembers writes the members of a plan that no configuration names.
+func (w *Writer) describeNewMembers(p restore.Plan) {
+	var members []string
+	for _, m := range p.Members {
+		members = append(members, m.Name+"="+m.PeerURL)
+	}
+	w.line("  Members, for etcd %s: %s", p.TargetVersion, join(members))
 }
 
 // routineOfSource matches the parts of a disk's note that only explain how it was read. Stored plans have these words.
@@ -186,6 +201,11 @@ func (w *Writer) describeAgents(p restore.Plan) {
 		silent := slices.DeleteFunc(slices.Clone(b.Missing), func(node string) bool { return slices.Contains(b.Gone, node) })
 		switch {
 		case w.resumes:
+		case len(b.Awaited) > 0:
+			w.line("  %s: %s. It stays held until each of these nodes has reported:", title(name), first)
+			for _, node := range b.Awaited {
+				w.Aside(func() { safetext.Linef(w.Out, "    %s", node) }) // two scopes can have the same line
+			}
 		case len(silent) > 0 && len(names) <= few:
 			w.line("  %s: %s. No answer from %s.", title(name), first, join(silent))
 		case len(names) <= few:

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"strings"
+
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // Ask prints a question and returns the answer, one line. It ends with ctx, and with a hangup.
@@ -29,4 +31,11 @@ func (a *App) Ask(ctx context.Context, question string) (string, error) {
 		a.session.keepAnswer(line)
 		return line, nil
 	}
+}
+
+// AskWhether asks a person whether a statement is true.
+func (a *App) AskWhether(ctx context.Context, statement string) (isTrue bool, err error) {
+	var answer string
+	a.Reporter.Aside(func() { answer, err = a.Ask(ctx, "Is it true that "+safetext.Line(statement)+"? [yes/no] ") })
+	return strings.EqualFold(answer, "yes") || strings.EqualFold(answer, "y"), err
 }

@@ -136,10 +136,7 @@ func (r *repairRun) askWhether(ctx context.Context, condition string) (bool, err
 	if err := r.HungUp(); err != nil || r.plan || !cli.IsTerminal(r.In) {
 		return false, err
 	}
-	var answer string
-	var err error
-	r.Reporter.Aside(func() { answer, err = r.Ask(ctx, "Is it true that "+safetext.Line(condition)+"? [yes/no] ") })
-	return strings.EqualFold(answer, "yes") || strings.EqualFold(answer, "y"), err
+	return r.AskWhether(ctx, condition)
 }
 
 // apply carries out a remedy, after the question that it needs.

@@ -14,9 +14,11 @@ import (
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/k8s/distribution"
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // discoverUnlessConfigured makes the cluster of this machine that of the call, if there is no configuration. It writes
@@ -66,7 +68,7 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 		return nil, fmt.Errorf("there is no configuration, so give the login of etcd's root user as "+
 			"ETCDCTL_USER=root:PASSWORD: %w", cluster.ErrAuth)
 	} else if err != nil {
-		return nil, fmt.Errorf("there is no configuration, and the search for etcd has failed: %w", err)
+		return nil, offerDataDir(fmt.Errorf("there is no configuration, and the search for etcd has failed: %w", err), f)
 	}
 	if d := found.Distribution(); d != "" {
 		return nil, refuseDistribution(d, flags.Cluster)
@@ -81,10 +83,19 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 		return nil, err
 	}
 	if env.ConfigFile, err = found.WriteForRepair(flags, wiring.Hostname()); err != nil {
-		return nil, err
+		return nil, offerDataDir(err, f)
 	}
 	env.PrintNote("wrote this to %s; backups of the repair stay beside it, unencrypted", env.ConfigFile)
 	return found, nil
+}
+
+// offerDataDir adds the restore that needs no host to an error that keeps a repair from the hosts.
+func offerDataDir(err error, f repairFlags) error {
+	choice := decide.OfferStore()
+	if strings.HasPrefix(f.from, "file:") {
+		choice = decide.OfferDataDir(advice.RunGlobal("restore").With(advice.From(f.from)))
+	}
+	return &advice.Error{Err: err, Offer: advice.Of(choice)}
 }
 
 // refuseDistribution returns the refusal for the etcd of a distribution, on a machine without a configuration.

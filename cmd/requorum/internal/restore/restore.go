@@ -22,6 +22,7 @@ import (
 
 func NewRestoreCommand(env *wiring.Env) *cobra.Command {
 	var f wiring.RestoreFlags
+	var local hostlessFlags
 	cmd := &cobra.Command{
 		Use:   "restore CLUSTER",
 		Short: "Rebuild the whole cluster from a backup, and prove it",
@@ -31,14 +32,29 @@ as DIR.before-RUN.
 
 If it could lose data that you have not given up, it refuses (exit code 14), and prints the risk and the
 command that continues. --yes does not override that. After an interruption, the same command continues, and
-"requorum rollback" undoes it.`,
+"requorum rollback" undoes it.
+
+With --data-dir, it needs no configuration, root or SSH, and you stop and start etcd yourself:
+  requorum restore --store URL --data-dir DIR [--at '10m ago']
+For several members or Patroni, run that once: it writes one file, and prints the command for each host.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
 				return cli.Usage("to restore backup %s: requorum restore %s --at %[1]s", args[1], args[0])
 			}
+			if local.isHostless() || local.source.Given() { // nothing is overwritten then
+				return cli.MaxArgs(1)(cmd, args)
+			}
 			return env.ExactArgs("CLUSTER")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := local.validate(cmd); err != nil {
+				return err
+			}
+			if local.isHostless() {
+				call := hostlessCall{hostlessFlags: local, env: env, cluster: strings.Join(args, ""), flags: f}
+				return call.run(cmd.Context())
+			}
+			f.Source = local.source
 			return runRestore(cmd.Context(), env, args[0], f)
 		},
 	}
@@ -63,7 +79,24 @@ command that continues. --yes does not override that. After an interruption, the
 	wiring.AddGone(flags, &f.Gone)
 	f.AddEmpty(cmd)
 	f.Add(cmd)
+	local.add(cmd)
 	return cmd
+}
+
+// readPoint checks --at before any host or store is asked, and turns --before into it.
+func readPoint(f *wiring.RestoreFlags) error {
+	if _, err := state.ParseRef(f.At, cli.Now()); err != nil {
+		return err
+	}
+	if f.Before == "" {
+		return nil
+	}
+
+	if f.At != "" {
+		return cli.Usage("--before finds the revision itself: without --at")
+	}
+	f.At = restore.BeforeKey + f.Before
+	return nil
 }
 
 // prepareRestore returns the restore for restore and rollback, and the cluster that it builds: name, or the one of
@@ -71,16 +104,10 @@ command that continues. --yes does not override that. After an interruption, the
 func prepareRestore(ctx context.Context, env *wiring.Env, name string,
 	f wiring.RestoreFlags) (*wiring.Target, *restore.Restorer, error) {
 	env.Resumes = true
-	if _, err := state.ParseRef(f.At, cli.Now()); err != nil { // before any host or store is asked
+	if err := readPoint(&f); err != nil {
 		return nil, nil, err
 	}
-	if f.Before != "" {
-		if f.At != "" {
-			return nil, nil, cli.Usage("--before finds the revision itself: without --at")
-		}
-		f.At = restore.BeforeKey + f.Before
-	}
-	t, err := env.Target(name)
+	t, err := env.TargetOr(&f.Source, name)
 	if err != nil {
 		return nil, nil, err
 	}

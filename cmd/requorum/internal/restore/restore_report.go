@@ -22,12 +22,14 @@ type reportWriter struct {
 }
 
 // ShowReport prints the report of a run as text.
-func ShowReport(t *wiring.Target, r restore.Report) {
+func ShowReport(t *wiring.Target, r restore.Report) { showReport(t, t.Cluster.Name, r) }
+
+func showReport(t *wiring.Target, cluster string, r restore.Report) {
 	if t.Brief != nil {
-		t.Brief.Report(r, t.Cluster.Name)
+		t.Brief.Report(r, cluster)
 		return
 	}
-	w := reportWriter{Report: r, out: t.Out, cluster: t.Cluster.Name}
+	w := reportWriter{Report: r, out: t.Out, cluster: cluster}
 	outcome := "ok"
 	if !r.OK {
 		outcome = "NOT OK"

@@ -1,6 +1,7 @@
 package wiring
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,7 +11,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -35,6 +38,8 @@ type RestoreFlags struct {
 
 	scopeFlags
 	emptyFlags
+
+	Source SourceFlags // only restore has them
 
 	As, Members string // the new cluster's name and the file with its members
 
@@ -80,6 +85,11 @@ func (t *Target) ValidateRestore(f RestoreFlags) error {
 			return err
 		}
 	}
+	return cmp.Or(validateSource(t, f), f.validateValues())
+}
+
+// validateSource returns an error if --from names nothing that the cluster has.
+func validateSource(t *Target, f RestoreFlags) error {
 	kind, name, named := strings.Cut(f.From, ":")
 	switch {
 	case f.From == "" || f.From == "store":
@@ -94,6 +104,11 @@ func (t *Target) ValidateRestore(f RestoreFlags) error {
 		return cli.Usage("--from %s: cluster %s has no store of that name; it has %s", f.From, t.Cluster.Name,
 			strings.Join(t.Cluster.Stores, ", "))
 	}
+	return nil
+}
+
+// validateValues returns an error for a value that is wrong for every cluster.
+func (f RestoreFlags) validateValues() error {
 	switch {
 	case f.targetVersion != "" && !serverVersion.MatchString(f.targetVersion):
 		return cli.Usage("--target-version %s: expected all three numbers, such as 3.5.35", f.targetVersion)
@@ -111,8 +126,17 @@ func (t *Target) refuseWithoutMembers() error {
 	if t.Restorable() || t.NoPods != nil {
 		return t.NoPods
 	}
-	return cli.Usage("cluster %s has no members in the configuration: a restore must know where to rebuild them; add "+
-		"clusters.%[1]s.members, or repeat requorum init, which adds them or names what prevents that", t.Cluster.Name)
+
+	restore := advice.Run("restore", t.Cluster.Name)
+	for _, name := range []string{"at", "before", "from"} {
+		if t.Flags != nil && t.Flags.Changed(name) {
+			restore = restore.With(cli.FlagsOf("--"+name, t.Flags.Lookup(name))...)
+		}
+	}
+	return &advice.Error{
+		Err:   cli.Usage("cluster %s has no members in the configuration, so requorum has no way to its hosts", t.Cluster.Name),
+		Offer: advice.Of(decide.OfferDataDir(restore), decide.OfferInit(t.Cluster.Name)),
+	}
 }
 
 // RefuseUnknownMember returns an error if the cluster has no member with that name. arg is the flag or argument.

@@ -1,0 +1,270 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/recovery/hostless"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/restore"
+)
+
+// This file has the three calls of a restore that reaches no host: --data-dir decides, --decision with --data-dir
+// writes one member, and --decision alone proves the cluster.
+
+// hostlessFlags are the flags that only such a restore has.
+type hostlessFlags struct {
+	source          wiring.SourceFlags
+	layout          hostless.Layout
+	dataDir, walDir string
+	decision        string
+}
+
+func (f *hostlessFlags) add(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.dataDir, "data-dir", "", "only write a member into this empty `DIR`; you stop and start etcd")
+	flags.StringVar(&f.walDir, "wal-dir", "", "with --data-dir: the `DIR` that etcd has as --wal-dir")
+	flags.StringVar(&f.layout.Name, "name", "", "with --data-dir: the `NAME` of the member (default from the backup)")
+	flags.StringVar(&f.layout.PeerURLs, "initial-advertise-peer-urls", "",
+		"with --data-dir: its peer `URLS` (default from the backup)")
+	flags.StringVar(&f.layout.InitialCluster, "initial-cluster", "",
+		"with --data-dir: all members, as `NAME=URL,…` (default from the backup)")
+	flags.String("initial-cluster-token", "", "accepted for etcdutl's sake; every restore has a random `TOKEN`")
+	flags.StringVar(&f.decision, "decision", "", "continue with the `FILE` that the first call with --data-dir has written")
+
+	f.source.AddCluster(cmd)
+	f.source.NeedsNoEtcd = true
+}
+
+func (f *hostlessFlags) isHostless() bool { return f.dataDir != "" || f.decision != "" }
+
+// The flags that only some calls of restore take.
+var (
+	hostFlags   = []string{"resume", "replace-healthy", "take-over", "members", "gone", "empty", "discard-backups"}
+	memberFlags = []string{"wal-dir", "name", "initial-advertise-peer-urls", "initial-cluster", "initial-cluster-token"}
+	// decidingFlags change what all members get.
+	decidingFlags = []string{"at", "before", "from", "as", "plan", "dry-run", "target-version", "set-password",
+		"keep-leased", "drop-leased", "patroni-config", "initial-cluster", "initial-advertise-peer-urls"}
+)
+
+// validate rejects the flags that this call would ignore.
+func (f *hostlessFlags) validate(cmd *cobra.Command) error {
+	reject := func(applies bool, names []string, why string) error {
+		i := slices.IndexFunc(names, cmd.Flags().Changed)
+		if !applies || i < 0 {
+			return nil
+		}
+		return cli.Usage("--%s %s", names[i], why)
+	}
+
+	if f.source.Given() && !f.isHostless() {
+		return &advice.Error{
+			Err:   cli.Usage("--data-dir is missing: without a configuration, requorum has no way to the hosts"),
+			Offer: advice.Of(decide.OfferDataDir(advice.Repeat())),
+		}
+	}
+	return cmp.Or(
+		reject(f.isHostless(), hostFlags, "needs a way to the hosts, and --data-dir stops and starts nothing: stop "+
+			"etcd yourself, and leave lost members out with --without"),
+		reject(f.dataDir == "", memberFlags, "describes a member, and needs --data-dir"),
+		reject(f.decision != "", decidingFlags, "belongs to the first call: the file of --decision has fixed the restore"),
+	)
+}
+
+// A hostlessCall is one of the three calls.
+type hostlessCall struct {
+	hostlessFlags
+	env     *wiring.Env
+	cluster string // as the command line names it; can be empty
+	flags   wiring.RestoreFlags
+}
+
+func (c hostlessCall) run(ctx context.Context) (err error) {
+	switch {
+	case c.decision == "":
+		err = c.begin(ctx)
+	case c.dataDir != "":
+		err = c.install(ctx)
+	default:
+		err = c.finish(ctx)
+	}
+
+	if mistake, ok := errors.AsType[hostless.FlagError](err); ok {
+		return cli.Usage("%v", mistake)
+	}
+	return err
+}
+
+// errOnlyShown ends a call with --plan before it writes anything.
+var errOnlyShown = errors.New("the plan is only shown")
+
+func (c hostlessCall) begin(ctx context.Context) error {
+	ctx, end := wiring.WaitOnce(ctx)
+	defer end()
+	t, o, err := c.openSource(ctx)
+	if err != nil {
+		return err
+	}
+
+	c.layout.Without = c.flags.Without
+	result, err := hostless.Begin(t.WaitWhileBusy(ctx), o, hostless.Request{
+		Layout: c.layout, DataDir: c.dataDir, WALDir: c.walDir, FileDir: c.chooseFileDir(t),
+		Confirm: func(ctx context.Context, plan restore.Plan, q hostless.Questions) error {
+			return c.confirm(ctx, t, plan, q)
+		},
+	})
+	switch {
+	case errors.Is(err, errOnlyShown):
+		return showPlan(t, result.Plan, nil)
+	case err != nil:
+		return t.AddOtherClusters(ctx, err)
+	}
+	return c.showBegun(t, result)
+}
+
+// openSource returns the cluster and the options of the first call. A snapshot file needs no store.
+func (c *hostlessCall) openSource(ctx context.Context) (t *wiring.Target, o hostless.Options, err error) {
+	if err := readPoint(&c.flags); err != nil {
+		return nil, o, err
+	}
+
+	c.env.Named = c.cluster // no command knows the copy of --as
+	switch kind, _, _ := strings.Cut(c.flags.From, ":"); kind {
+	case "survivor":
+		return nil, o, cli.Usage("--from %s needs a way to its host: give its database as "+
+			"--from file:DATA_DIR/member/snap/db", c.flags.From)
+	case "file":
+		t, err = wiring.TargetOrStoreless(c.env, &c.source, c.cluster)
+	default:
+		t, err = c.env.TargetOr(&c.source, c.cluster)
+	}
+	if err != nil {
+		return nil, o, err
+	}
+	if d := t.Cluster.Distribution; d != "" && c.flags.As == "" {
+		return nil, o, d.Refusal(t.Cluster.Name)
+	}
+	if err := t.Spool().Ready(0); err != nil {
+		return nil, o, err
+	}
+
+	t.Narrate()
+	o, err = wiring.HostlessOptions(ctx, t, c.flags)
+	return t, o, err
+}
+
+// chooseFileDir returns the directory for the file of the decision: the working directory if that can take it, and
+// otherwise the spool.
+func (c hostlessCall) chooseFileDir(t *wiring.Target) string {
+	isWritable := unix.Access(".", unix.W_OK) == nil
+	if isWritable && !disk.IsSameFile(".", c.dataDir) {
+		return "."
+	}
+	return t.Spool().Dir
+}
+
+// confirm shows the plan, and asks what the flags have not answered.
+func (c hostlessCall) confirm(ctx context.Context, t *wiring.Target, plan restore.Plan, q hostless.Questions) error {
+	if c.flags.Plan {
+		return errOnlyShown
+	}
+
+	q.HasPatroni = q.HasPatroni && !c.flags.Yes
+	conditions := q.Conditions()
+	if len(conditions) == 0 {
+		t.PrintPlan(c.text(), plan)
+		return nil
+	}
+
+	t.PrintPlan(t.Err, plan)
+	if !cli.IsTerminal(t.In) {
+		return q.Refusal()
+	}
+	for _, condition := range conditions {
+		isTrue, err := t.AskWhether(ctx, condition)
+		if err != nil {
+			return err
+		}
+		if !isTrue {
+			return fmt.Errorf("nothing was written, because you have not confirmed that %s", condition)
+		}
+	}
+	return nil
+}
+
+// text returns where the lines for people go.
+func (c hostlessCall) text() io.Writer {
+	switch {
+	case c.env.JSON() && c.env.Quiet:
+		return io.Discard
+	case c.env.JSON():
+		return c.env.Err
+	}
+	return c.env.Out
+}
+
+func (c hostlessCall) install(ctx context.Context) error {
+	file, err := hostless.Open(c.decision)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+
+	result, err := file.Install(ctx, c.layout.Name, c.dataDir, c.walDir, cli.Now())
+	if err != nil {
+		return err
+	}
+	return c.showInstalled(result)
+}
+
+// storeWait limits the wait for the stores before the proof, because Patroni is held meanwhile.
+const storeWait = 10 * time.Second
+
+func (c hostlessCall) finish(ctx context.Context) error {
+	file, err := hostless.Open(c.decision)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	plan := file.Plan
+
+	t, err := wiring.TargetOrStoreless(c.env, &c.source, cmp.Or(c.cluster, plan.Elsewhere, plan.Cluster))
+	if err != nil {
+		return err
+	}
+	t.OutliveHangup(t.Spool().Dir, plan.Cluster)
+	t.Narrate()
+	if plan.Elsewhere != "" {
+		c.flags.As = plan.Cluster
+	}
+	o, err := wiring.HostlessOptions(ctx, t, c.flags)
+	if err != nil {
+		return err
+	}
+
+	endpoints, err := file.Locate(ctx, o)
+	if err != nil {
+		return err
+	}
+	limited, cancel := context.WithTimeout(ctx, storeWait)
+	defer cancel()
+	recording := wiring.FindRecording(limited, t, plan)
+	recording.Apply(t, &o, endpoints)
+
+	report, err := hostless.Finish(ctx, o, file.Decision)
+	report.Unrecorded = cmp.Or(recording.Obstacle, report.Unrecorded)
+	return c.showFinished(t, o.Cluster, report, recording, err)
+}

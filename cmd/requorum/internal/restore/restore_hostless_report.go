@@ -1,0 +1,182 @@
+package restore
+
+import (
+	"fmt"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/recovery/hostless"
+	"github.com/requorum/requorum/internal/recovery/summary"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/restore"
+)
+
+// written is the JSON contract of restore --data-dir.
+type written struct {
+	hostless.Result
+	// Commands write the data dirs, by member. They are missing if the call has written a data dir.
+	Commands map[string]string `json:"commands,omitempty"`
+	// LastCommand follows the start of etcd. Only the first call knows it.
+	LastCommand string `json:"last_command,omitempty"`
+}
+
+func (c hostlessCall) say(format string, args ...any) {
+	fmt.Fprintf(c.env.Prose(c.text()), format+"\n", args...)
+}
+
+// sayCommand prints a complete command on one line.
+func (c hostlessCall) sayCommand(line string) { fmt.Fprintf(c.text(), "     %s\n", line) }
+
+// showBegun prints the result of the first call, and the commands that follow.
+func (c hostlessCall) showBegun(t *wiring.Target, result hostless.Result) error {
+	t.Reporter.Close()
+	out := written{Result: result, LastCommand: t.Spell(c.lastCommand(t, result.Decision))}
+	if result.DataDir == "" {
+		out.Commands = map[string]string{}
+		for _, m := range result.Plan.Members {
+			out.Commands[m.Name] = c.hostCommand(result, m)
+		}
+	}
+
+	switch {
+	case t.JSON():
+		return t.PrintJSON(out)
+	case result.DataDir == "":
+		c.showSteps(out)
+	case result.Plan.Elsewhere != "":
+		c.say("\n%s Start etcd on it.", describeDataDir(result))
+	default:
+		c.say("\n%s Start etcd on it.", describeDataDir(result))
+		c.say("Then this proves the restore, and records it, so that the next backup raises no alarm:")
+		c.sayCommand(out.LastCommand)
+	}
+	return nil
+}
+
+// showSteps prints what a person does with the file of a decision.
+func (c hostlessCall) showSteps(out written) {
+	c.say("\nNo data dir is written yet. All members must get theirs from this one file, which has all keys in plain " +
+		"text:")
+	c.sayCommand(safetext.Command(out.Decision))
+
+	c.say("1. Copy the file to each host, and run the command of its member there:")
+	for _, m := range out.Plan.Members {
+		c.sayCommand(out.Commands[m.Name])
+	}
+	c.say("2. Only when all have their data dir, start etcd on all of them.")
+
+	if hostless.HoldsClients(out.Plan) {
+		c.say("3. Here, prove the cluster and release Patroni, which promotes no node until then:")
+	} else {
+		c.say("3. Here, prove the cluster:")
+	}
+	c.sayCommand(out.LastCommand)
+}
+
+// lastCommand returns the command that proves the cluster of a decision.
+func (c hostlessCall) lastCommand(t *wiring.Target, decision string) advice.Command {
+	command := advice.Run("restore", t.Cluster.Name).Command.With(advice.Flag{Name: "--decision", Value: decision})
+	if deadline := t.Flags.Lookup("agent-deadline"); deadline.Changed {
+		command = command.With(advice.Flag{Name: "--agent-deadline", Value: deadline.Value.String()})
+	}
+	return command.With(advice.Each("--accept-unverified", c.flags.AcceptUnverified...)...)
+}
+
+// hostCommand returns the command that writes the data dir of a member.
+func (c hostlessCall) hostCommand(result hostless.Result, m restore.Member) string {
+	members := result.Plan.Members
+	words := []string{"requorum", "restore", "--decision", result.Decision, "--name", m.Name,
+		"--data-dir", dirOfMember(c.dataDir, m, members)}
+	if c.walDir != "" {
+		words = append(words, "--wal-dir", dirOfMember(c.walDir, m, members))
+	}
+	return safetext.Command(words...)
+}
+
+// dirOfMember returns the directory that a member probably has, if another one has dir. A directory that is named after
+// a member, such as m1.etcd, changes its name. Members on one host get a directory each.
+func dirOfMember(dir string, m restore.Member, all []restore.Member) string {
+	parts := strings.Split(dir, string(filepath.Separator))
+	for i, part := range slices.Backward(parts) {
+		name := strings.TrimSuffix(part, ".etcd")
+		if slices.ContainsFunc(all, func(other restore.Member) bool { return other.Name == name }) {
+			parts[i] = m.Name + strings.TrimPrefix(part, name)
+			return strings.Join(parts, string(filepath.Separator))
+		}
+	}
+
+	sharesHost := func(other restore.Member) bool { return other.Name != m.Name && hostOf(other) == hostOf(m) }
+	if slices.ContainsFunc(all, sharesHost) {
+		return filepath.Join(dir, m.Name)
+	}
+	return dir
+}
+
+// hostOf returns the host in the first peer URL of a member.
+func hostOf(m restore.Member) string {
+	first, _, _ := strings.Cut(m.PeerURL, ",")
+	u, err := url.Parse(first)
+	if err != nil {
+		return first
+	}
+	return u.Hostname()
+}
+
+func describeDataDir(r hostless.Result) string {
+	return fmt.Sprintf("%s is restored: member %s, %s, owned by %s.", r.DataDir, r.Member,
+		summary.Keys(r.Plan.Prepared.Keys), r.Owner)
+}
+
+// showInstalled prints the result of the call on a host.
+func (c hostlessCall) showInstalled(result hostless.Result) error {
+	if c.env.JSON() {
+		return c.env.PrintJSON(written{Result: result})
+	}
+
+	c.say("%s", describeDataDir(result))
+	c.say("Start etcd when all members have their data dir. Then run the last command that the first call has printed.")
+	return nil
+}
+
+// showFinished prints the report of the last call, and what is left to do. It returns err.
+func (c hostlessCall) showFinished(t *wiring.Target, cluster string, report restore.Report, r wiring.Recording,
+	err error) error {
+	t.Reporter.Close()
+	if report.Run == "" {
+		return err
+	}
+	if !t.JSON() {
+		showReport(t, cluster, report)
+	}
+
+	switch hasEnded := report.Error == ""; {
+	case !hasEnded:
+	case report.Unrecorded != "":
+		c.showUnrecorded(t, report.Unrecorded, r)
+	case r.Repository != nil && !r.MayBackUp:
+		c.say("The restore is recorded. Unless the service runs, take a backup now, in your usual way.")
+	}
+
+	if t.JSON() {
+		return t.PrintResult(report, err)
+	}
+	return err
+}
+
+// showUnrecorded prints the command that records the restore on the machine that takes the backups.
+func (c hostlessCall) showUnrecorded(t *wiring.Target, why string, r wiring.Recording) {
+	command := advice.Run("restore", t.Cluster.Name).Command.
+		With(advice.Flag{Name: "--decision", Value: filepath.Base(c.decision)}).
+		With(advice.Each("--without", c.flags.Without...)...)
+	if !r.IsConfigured {
+		command = t.WithSource(command)
+	}
+
+	c.say("The restore is not recorded, so the next backup raises an alarm: %s.", safetext.Line(why))
+	c.say("Copy %s to the machine that takes the backups, and run there:", c.decision)
+	c.sayCommand(command.String())
+}

@@ -1,0 +1,147 @@
+package wiring
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/recovery/hostless"
+	"github.com/requorum/requorum/internal/text/setting"
+	"github.com/requorum/requorum/internal/upkeep/capture"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/memory"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// This file has the options of restore --data-dir, which reaches no host.
+
+// TargetOrStoreless is like [Env.TargetOr], for a call that can do without backups. If neither flags nor a
+// configuration name a store, the cluster gets an empty one in memory.
+func TargetOrStoreless(env *Env, f *SourceFlags, name string) (*Target, error) {
+	_, err := config.Find(env.ConfigFile)
+	if len(f.Stores) > 0 || !errors.Is(err, config.ErrNoFile) {
+		return env.TargetOr(f, name)
+	}
+
+	own := *f
+	own.Stores = []string{"file:///"} // it is never opened
+	t, err := env.ClusterFromFlags(&own, name)
+	if err != nil {
+		return nil, err
+	}
+	t.Stores = map[string]storage.Store{t.Cluster.Stores[0]: memory.New(cli.Now)}
+	return t, nil
+}
+
+// HostlessOptions returns the options of a restore without hosts. With f.As, they are those of a copy.
+func HostlessOptions(ctx context.Context, t *Target, f RestoreFlags) (o hostless.Options, err error) {
+	if err := cmp.Or(validateSource(t, f), f.validateValues()); err != nil {
+		return o, err
+	}
+	if f.As != "" && !config.IsName(f.As) {
+		return o, cli.Usage("--as %s is no name: use letters, digits, - and _", setting.Quote(f.As))
+	}
+
+	own, cl := *t, *t.Cluster
+	own.Cluster = &cl
+	cl.Members, cl.ControlPlane, cl.StatefulSet = nil, nil, nil
+	if f.As != "" {
+		cl.Agents, cl.AfterRestore = nil, nil // they belong to the original
+		f.elsewhere = &restore.Elsewhere{Cluster: cl.Name}
+	}
+	if o.Options, err = own.restoreOptions(ctx, f); err != nil {
+		return o, err
+	}
+	if f.As != "" {
+		o.Cluster, o.Elsewhere.Repository = f.As, o.Repository
+	}
+	o.Command = cmp.Or(o.Command, "requorum")
+
+	if !t.HasDefaultEndpoint {
+		o.Endpoints = setting.Texts(cl.Endpoints)
+	}
+
+	// Installers give Patroni's REST API the authority of etcd.
+	conn, err := own.Connection(cl.Connection)
+	if conn.TLS != nil {
+		o.PatroniTLS = conn.TLS.Clone()
+		o.PatroniTLS.ServerName = ""
+	}
+	return o, err
+}
+
+// A Recording is what a call may write to the stores after a restore without hosts.
+type Recording struct {
+	// Repository is nil if the call may write nothing. Obstacle is the reason then.
+	Repository *repository.Repository
+	Obstacle   string
+	// MayBackUp reports that a backup of this call would be like the earlier ones.
+	MayBackUp bool
+	// IsConfigured reports that the earlier backups come from a configuration.
+	IsConfigured bool
+}
+
+// FindRecording decides what the stores get of the restore with this plan. A copy leaves no record, and neither does a
+// snapshot file without any backup.
+func FindRecording(ctx context.Context, t *Target, plan restore.Plan) Recording {
+	if plan.Elsewhere != "" {
+		return Recording{}
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return Recording{Obstacle: err.Error()}
+	}
+
+	backups, err := repo.Marked(ctx)
+	isOfSource := func(b catalog.Snapshot) bool { return plan.Source.Line == "" || b.Line == plan.Source.Line }
+	switch {
+	case slices.ContainsFunc(backups, isOfSource):
+	case err != nil:
+		return Recording{Obstacle: err.Error()}
+	case plan.Source.Line == "":
+		return Recording{}
+	default:
+		return Recording{Obstacle: "this call names no store with the backups of " + plan.Cluster}
+	}
+
+	newest := slices.MaxFunc(backups, func(a, b catalog.Snapshot) int { return a.Time.Compare(b.Time) })
+	m, err := repo.Manifest(ctx, newest)
+	if err != nil && t.IsByFlags() {
+		return Recording{Obstacle: fmt.Sprintf("whether the backups are signed is unknown: %v", err)}
+	}
+	if t.Cluster.CannotSign() || (m.Signature != "" && t.Cluster.SigningKey == "") {
+		return Recording{Obstacle: "the backups are signed, and this call has no signing key", IsConfigured: true}
+	}
+
+	_, isEncrypted := capture.FindEncrypted(backups)
+	lacksRecipients := isEncrypted && len(t.Cluster.Recipients) == 0
+	lacksConfiguration := len(m.Config) > 0 && t.IsByFlags()
+	return Recording{Repository: repo, MayBackUp: !lacksRecipients && !lacksConfiguration, IsConfigured: len(m.Config) > 0}
+}
+
+// Apply makes the options write what the recording allows. endpoints are those of the restored members.
+func (r Recording) Apply(t *Target, o *hostless.Options, endpoints []string) {
+	o.Repository, o.Backup = nil, nil
+	if r.Repository != nil {
+		o.Repository = r.Repository
+	}
+	if !r.MayBackUp {
+		return
+	}
+
+	own, cl := *t, *t.Cluster
+	own.Cluster, cl.Endpoints = &cl, nil
+	for _, e := range endpoints {
+		cl.Endpoints = append(cl.Endpoints, config.URL(e))
+	}
+	o.Backup = func(ctx context.Context, run string) (string, error) {
+		result, err := own.Take(ctx, r.Repository, TakeFlags{run: run}, t.Reporter)
+		return result.ID, err
+	}
+}

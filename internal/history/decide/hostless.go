@@ -1,0 +1,37 @@
+package decide
+
+import "github.com/requorum/requorum/internal/text/advice"
+
+// OfferDataDir returns a choice of restore as one that needs no way to the hosts.
+func OfferDataDir(restore advice.Choice) advice.Choice {
+	return restore.With(advice.Flag{Name: "--data-dir", Value: "DIR"}).
+		OnlyIf("the members' data is lost").
+		After("stop etcd on every member, and replace DIR by etcd's data dir").
+		Losing("what only their disks have, which were not seen and may be newer than the backups")
+}
+
+// OfferInit returns the choice to give a configuration without members a way to the hosts.
+func OfferInit(cluster string) advice.Choice {
+	return advice.Run("init", cluster).
+		OnlyIf("a member still has its data").
+		After("start no member yet; log in as root on the machine of that member").
+		Noting("adds the members to the configuration")
+}
+
+// restoreOfSameState returns a restore of the stored state that the request names, without its other flags.
+func (r Request) restoreOfSameState() advice.Command {
+	restore := r.Command("restore")
+	for _, f := range r.Flags {
+		if f.Name == "--at" || f.Name == "--before" {
+			restore = restore.With(f)
+		}
+	}
+	return restore
+}
+
+// OfferStore is [OfferDataDir] for a machine without a configuration.
+func OfferStore() advice.Choice {
+	choice := OfferDataDir(advice.RunGlobal("restore").With(advice.Flag{Name: "--store", Value: "URL"}))
+	choice.If += ", and requorum has backups at URL"
+	return choice
+}
