@@ -21,7 +21,7 @@ linters:
     rules:
       # Programs may print and exit; packages return values and errors.
       # So does a child process, whose work starts and ends in one file.
-      - path: (^cmd/|^internal/etcdtest/(prepare|leftout)/|^internal/etcd/(dbfile|embedded)/child\.go$|_test\.go$)
+      - path: (^cmd/|^docs/example/|^internal/etcdtest/(prepare|leftout)/|^internal/etcd/(dbfile|embedded)/child\.go$|_test\.go$)
         linters: [forbidigo]
       # Readers return io.EOF itself and not an error that wraps it: that is their contract.
       - source: (==|!=|case) io\.EOF

@@ -5,7 +5,8 @@
 // beside this file has the order of the steps and the invariants.
 //
 // Database files are untrusted: a child process of the same binary opens them. So every program and every test binary
-// that uses this package begins with dbfile.RunChild.
+// that uses this package begins with RunChild of package [github.com/requorum/requorum], whose Backup also connects
+// to etcd for [Take].
 package backup
 
 import (
@@ -13,6 +14,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -38,6 +40,14 @@ type Progress interface {
 	Advance(stage string, n int64)
 	// Done ends a stage. detail is a short text for people.
 	Done(stage, detail string)
+}
+
+// checkCall returns an error if a program lacks what all work on a database needs.
+func checkCall(repo *repository.Repository) error {
+	if repo == nil {
+		return errors.New("the options have no repository: see repository.New")
+	}
+	return dbfile.CheckMain()
 }
 
 func progressOrNone(p Progress) Progress {

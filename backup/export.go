@@ -24,6 +24,10 @@ type ExportOptions struct {
 // and its comparison with the manifest. The file appears when it is complete and synced, with mode 0600. Export never
 // replaces a file: if path exists, the error is fs.ErrExist.
 func Export(ctx context.Context, snap catalog.Snapshot, path string, o ExportOptions) error {
+	if err := checkCall(o.Repository); err != nil {
+		return err
+	}
+
 	m, err := o.Repository.Manifest(ctx, snap)
 	if err == nil {
 		point := state.Stored(o.Repository, snap, m).At(cmp.Or(o.Revision, snap.Revision))

@@ -97,6 +97,13 @@ type Result struct {
 // store allows. With ErrPartial the result is valid. [ErrVerify] and dbfile.CheckError mean that the cluster's data is
 // damaged. A *cluster.Unusable reports why no member can be backed up.
 func Take(ctx context.Context, o TakeOptions) (Result, error) {
+	if o.Client == nil && o.File == "" {
+		return Result{}, errors.New("there is no client of etcd: call requorum.Backup with a clientv3.Config")
+	}
+	if err := checkCall(o.Repository); err != nil {
+		return Result{}, err
+	}
+
 	r := newBackupRun(o, "backup")
 	return r.finish(ctx, func() (Result, error) {
 		if err := r.checkHolds(ctx); err != nil {

@@ -8,12 +8,15 @@ import (
 	"testing"
 )
 
-const module = "github.com/requorum/requorum/"
+const (
+	root   = "github.com/requorum/requorum"
+	module = root + "/"
+)
 
 // layers are ordered from the top. A package imports only its own layer and those below.
 var layers = [][]string{
-	{"cmd"},
-	{"internal/app"},
+	{"cmd", "docs/example"},
+	{"internal/app", root},
 	{"internal/monitor"},
 	{"internal/recovery"},
 	{"internal/upkeep"},
@@ -39,7 +42,7 @@ var confined = map[string][]string{
 	"github.com/prometheus":   {"internal/monitor/metrics"},
 	"github.com/spf13":        {"cmd"},
 	"k8s.io":                  {"internal/k8s/kubeapi"},
-	"agents/patroni":          {"cmd", "internal/app", "internal/recovery"}, // all others take an agents.Agent
+	"agents/patroni":          {"cmd", "internal/app", "internal/recovery", root}, // all others take an agents.Agent
 	"agents/kubernetes":       {"cmd", "internal/app", "internal/recovery"},
 	"agents/leased":           {"cmd", "internal/app"},
 	"testing":                 nil,

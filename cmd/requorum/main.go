@@ -15,17 +15,15 @@ import (
 	"syscall"
 	_ "time/tzdata" // CRON_TZ must work where no zone files are installed
 
+	"github.com/requorum/requorum"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/etcd/dbfile"
-	"github.com/requorum/requorum/internal/etcd/embedded"
 )
 
 func main() {
 	// The same binary serves as the child that opens untrusted database files,
 	// and as an etcd member.
-	dbfile.RunChild()
-	embedded.RunChild()
+	requorum.RunChild()
 	if version == "" {
 		info, _ := debug.ReadBuildInfo()
 		version = moduleVersion(info)

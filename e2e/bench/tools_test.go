@@ -44,7 +44,14 @@ func BenchmarkTools(b *testing.B) {
 				return compareBackups(b, s, newBackupStore(b), holds, site.servers.Endpoints()...)
 			})
 			row("export", 0, func(b *testing.B) *comparison { return compareExports(b, s, store, holds, id) })
-			row("restore", d.restoreTarget, func(b *testing.B) *comparison { return site.compareRestores(b, s, holds) })
+			var restorePeak int64
+			row("restore", d.restoreTarget, func(b *testing.B) *comparison {
+				c := site.compareRestores(b, s, holds)
+				restorePeak = c.peak
+				return c
+			})
+			site.servers.Kill(b)
+			row("data-dir", 1, func(b *testing.B) *comparison { return compareDataDirs(b, s, store, holds, id, restorePeak) })
 		})
 	}
 	say("\n| database | | requorum | etcd's tools | | ratio | to second baseline | of processor time | target |")

@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime/debug"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -156,6 +157,7 @@ func RunChild() {
 	}
 	run := work[os.Getenv(childVariable)]
 	if run == nil {
+		isMainReady.Store(true)
 		return
 	}
 	child.LeaveSignals()
@@ -168,6 +170,17 @@ func RunChild() {
 		os.Exit(1)
 	}
 	os.Exit(0)
+}
+
+// isMainReady records that RunChild was called, and so would be called in a child process, too.
+var isMainReady atomic.Bool
+
+// CheckMain returns an error unless the program has called RunChild. Its child would run its main a second time.
+func CheckMain() error {
+	if !isMainReady.Load() {
+		return errors.New("main must begin with requorum.RunChild(), of package github.com/requorum/requorum")
+	}
+	return nil
 }
 
 func greet() { fmt.Fprint(os.Stdout, os.Getenv(greetVariable)) }

@@ -211,13 +211,14 @@ func TestCheckIsCancelled(t *testing.T) {
 	}
 }
 
-// Without RunChild, every child process would start another one. CheckInChild must return an error instead.
+// Without RunChild, a child process would run main again. CheckInChild must return an error instead.
 func TestForgottenRunChild(t *testing.T) {
 	path := tempFile(t, "db")
 	newStore(t, path, storeDefaults).close()
-	t.Setenv(childVariable, "something")
+	isMainReady.Store(false)
+	defer isMainReady.Store(true)
 	_, err := CheckInChild(t.Context(), open(t, path), CheckOptions{})
-	if err == nil || !strings.Contains(err.Error(), "must begin with dbfile.RunChild") {
+	if err == nil || !strings.Contains(err.Error(), "must begin with requorum.RunChild") {
 		t.Errorf("got %v, want that RunChild is missing", err)
 	}
 }

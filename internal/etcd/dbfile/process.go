@@ -46,9 +46,8 @@ func (w *watchdog) pause() { w.timer.Stop() }
 
 // command returns this program in the role of the child.
 func (p childProcess) command(ctx context.Context) (*exec.Cmd, error) {
-	if value := os.Getenv(childVariable); value != "" {
-		return nil, fmt.Errorf("this is a child process already (%s=%s): main must begin with dbfile.RunChild",
-			childVariable, value)
+	if err := CheckMain(); err != nil {
+		return nil, err
 	}
 	exe, err := os.Executable()
 	if err != nil {

@@ -201,11 +201,11 @@ func (c *cluster) describeAnswers() Cause {
 		found = append(found, fmt.Sprintf("%d of %d voting members are not among the endpoints", c.Unasked, c.size))
 	}
 	cause := Cause{Kind: Unknown, What: "quorum lost: " + strings.Join(found, "; "), Otherwise: c.readDisks()}
-	switch withoutHosts := decide.OfferDataDir(c.run("restore")); {
+	switch {
 	case c.Hosts.Access == NoMembers && c.Hosts.Distribution == "":
-		cause.Otherwise = slices.Insert(cause.Otherwise, 0, withoutHosts)
+		cause.Otherwise = append(c.offerWithoutHosts(), cause.Otherwise...)
 	case c.Hosts.Access == HostsFail:
-		cause.Otherwise = append(cause.Otherwise, withoutHosts)
+		cause.Otherwise = append(cause.Otherwise, c.offerWithoutHosts()...)
 	}
 	if c.quorum() == decide.QuorumUnknown {
 		cause.What = "it is unknown whether the cluster serves: " + cmp.Or(strings.Join(found, "; "), "no member was asked")
@@ -238,11 +238,13 @@ func (c *cluster) describeUnread(unread []string) Cause {
 			found.Otherwise = []advice.Choice{c.run("restore").With(advice.Switch("--plan")).
 				Noting("waits longer for the hosts, so run it before you start any member")}
 		}
+		found.Otherwise = append(found.Otherwise, c.offerWithoutHosts()...)
 	case !slices.ContainsFunc(c.Members, func(m Member) bool { return m.Machine != nil }):
 		found.Otherwise = c.byHand("repair the connection; if the machines have new addresses, put them into the " +
 			"configuration")
 		found.Otherwise = append(found.Otherwise, c.run("restore").With(advice.Each("--fenced", unread...)...).
 			After("put new machines into the configuration").OnlyIf("all machines are destroyed, or stay powered off"))
+		found.Otherwise = append(found.Otherwise, c.offerWithoutHosts()...)
 	default:
 		found.Remedy, found.Otherwise = new(c.giveUp(unread)), c.byHand("bring back "+list(unread))
 		if c.Agents.Promote && !c.Agents.PrimariesWait {
@@ -250,6 +252,15 @@ func (c *cluster) describeUnread(unread []string) Cause {
 		}
 	}
 	return found
+}
+
+// offerWithoutHosts returns the restore that needs no host, unless a disk that was read has data. That disk may be
+// newer than the backups.
+func (c *cluster) offerWithoutHosts() []advice.Choice {
+	if c.best != nil {
+		return nil
+	}
+	return []advice.Choice{decide.OfferDataDir(c.run("restore"))}
 }
 
 // giveUp returns the choice to go on without the machines of some members.

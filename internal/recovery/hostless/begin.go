@@ -7,6 +7,7 @@
 package hostless
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -33,9 +34,19 @@ type Options struct {
 	PatroniTLS *tls.Config
 }
 
+// asCopy returns the options for a copy with another name. The endpoints and the clients belong to the original.
+func (o Options) asCopy(name string) Options {
+	o.Elsewhere = &restore.Elsewhere{Cluster: o.Cluster, Repository: o.Repository}
+	o.Cluster, o.Endpoints, o.Agents, o.Finder = name, nil, nil, nil
+	o.AgentOptions.Elsewhere = true
+	o.AgentOptions.PatroniSync = cmp.Or(o.AgentOptions.PatroniSync, agents.PatroniSyncKeep)
+	return o
+}
+
 // A Request is the first call of a restore.
 type Request struct {
 	Layout
+	As              string // the name of a copy, or ""
 	DataDir, WALDir string // of the member on this machine
 	// FileDir gets the file of the decision. If it is empty, a restore that needs one is [ErrNeedsDecision].
 	FileDir string
@@ -61,6 +72,9 @@ func Begin(ctx context.Context, o Options, r Request) (Result, error) {
 	place, err := datadir.NewPlace(r.DataDir, r.WALDir)
 	if err != nil {
 		return Result{}, FlagError{err}
+	}
+	if r.As != "" {
+		o = o.asCopy(r.As)
 	}
 	c := &firstCall{options: o, request: r, place: place, decision: Decision{Format: decisionFormat}}
 
@@ -122,10 +136,8 @@ func (c *firstCall) ChooseMembers(ctx context.Context, ofSource, newest []catalo
 // refuseRunning refuses while etcd runs at the address of a member, or at an endpoint of the cluster that is replaced.
 func (c *firstCall) refuseRunning(ctx context.Context) error {
 	addresses := slices.Clone(c.decision.Stopped)
-	if !c.isCopy() {
-		for _, endpoint := range c.options.Endpoints {
-			addresses = append(addresses, address{URL: endpoint})
-		}
+	for _, endpoint := range c.options.Endpoints {
+		addresses = append(addresses, address{URL: endpoint})
 	}
 	return refuseRunning(ctx, addresses, "")
 }

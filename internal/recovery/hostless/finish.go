@@ -56,6 +56,9 @@ func (d *Decision) Locate(ctx context.Context, o Options) (endpoints []string, _
 // Finish proves the cluster of a decision after [Decision.Locate], releases Patroni, and waits for all clients. The
 // report and the errors are those of [restore.ProveHostless].
 func Finish(ctx context.Context, o Options, d Decision) (_ restore.Report, err error) {
+	if d.Plan.Elsewhere != "" {
+		o = o.asCopy(d.Plan.Cluster)
+	}
 	if o.Agents, err = d.Clients.addTo(o.Agents, o.PatroniTLS); err != nil {
 		return restore.Report{}, err
 	}

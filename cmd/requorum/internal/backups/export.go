@@ -126,5 +126,16 @@ func exportPrepared(ctx context.Context, t *wiring.Target, f exportFlags, repo *
 	for _, warning := range done.Warnings {
 		t.PrintNote("warning: %s", warning)
 	}
+	if err == nil {
+		warnOfSecondExport(t, f.to)
+	}
 	return done, err
+}
+
+// warnOfSecondExport says that prepared files differ, because the raise of the revision depends on the clock.
+func warnOfSecondExport(t *wiring.Target, file string) {
+	t.PrintNote("All members need this one file, %s: each export has another revision.", file)
+	if t.Cluster.Distribution == "" {
+		t.PrintNote("To write data dirs without etcdutl: requorum restore %s --data-dir DIR", t.Cluster.Name)
+	}
 }

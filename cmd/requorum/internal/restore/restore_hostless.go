@@ -121,7 +121,7 @@ func (c hostlessCall) begin(ctx context.Context) error {
 
 	c.layout.Without = c.flags.Without
 	result, err := hostless.Begin(t.WaitWhileBusy(ctx), o, hostless.Request{
-		Layout: c.layout, DataDir: c.dataDir, WALDir: c.walDir, FileDir: c.chooseFileDir(t),
+		Layout: c.layout, As: c.flags.As, DataDir: c.dataDir, WALDir: c.walDir, FileDir: c.chooseFileDir(t),
 		Confirm: func(ctx context.Context, plan restore.Plan, q hostless.Questions) error {
 			return c.confirm(ctx, t, plan, q)
 		},
@@ -247,9 +247,6 @@ func (c hostlessCall) finish(ctx context.Context) error {
 	}
 	t.OutliveHangup(t.Spool().Dir, plan.Cluster)
 	t.Narrate()
-	if plan.Elsewhere != "" {
-		c.flags.As = plan.Cluster
-	}
 	o, err := wiring.HostlessOptions(ctx, t, c.flags)
 	if err != nil {
 		return err
@@ -266,5 +263,5 @@ func (c hostlessCall) finish(ctx context.Context) error {
 
 	report, err := hostless.Finish(ctx, o, file.Decision)
 	report.Unrecorded = cmp.Or(recording.Obstacle, report.Unrecorded)
-	return c.showFinished(t, o.Cluster, report, recording, err)
+	return c.showFinished(t, plan.Cluster, report, recording, err)
 }

@@ -39,7 +39,7 @@ func TargetOrStoreless(env *Env, f *SourceFlags, name string) (*Target, error) {
 	return t, nil
 }
 
-// HostlessOptions returns the options of a restore without hosts. With f.As, they are those of a copy.
+// HostlessOptions returns the options of a restore without hosts.
 func HostlessOptions(ctx context.Context, t *Target, f RestoreFlags) (o hostless.Options, err error) {
 	if err := cmp.Or(validateSource(t, f), f.validateValues()); err != nil {
 		return o, err
@@ -51,15 +51,8 @@ func HostlessOptions(ctx context.Context, t *Target, f RestoreFlags) (o hostless
 	own, cl := *t, *t.Cluster
 	own.Cluster = &cl
 	cl.Members, cl.ControlPlane, cl.StatefulSet = nil, nil, nil
-	if f.As != "" {
-		cl.Agents, cl.AfterRestore = nil, nil // they belong to the original
-		f.elsewhere = &restore.Elsewhere{Cluster: cl.Name}
-	}
 	if o.Options, err = own.restoreOptions(ctx, f); err != nil {
 		return o, err
-	}
-	if f.As != "" {
-		o.Cluster, o.Elsewhere.Repository = f.As, o.Repository
 	}
 	o.Command = cmp.Or(o.Command, "requorum")
 

@@ -2,7 +2,6 @@ package wiring
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -15,15 +14,14 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/cluster"
-	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/recovery/podpatroni"
 	"github.com/requorum/requorum/internal/recovery/summary"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/upkeep/agentfacts"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
-	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
 
@@ -227,31 +225,11 @@ func (t *Target) AllAgents() ([]agents.Configured, error) {
 	return all, err
 }
 
-// selection returns the keys without a lease that the agents read.
-func selection(configured []agents.Configured) dbfile.Select {
-	return dbfile.Select(agents.Selection(configured))
-}
-
-// agentFacts returns how a backup records the agents. It warns of leased keys about which a restore would ask.
+// agentFacts returns how a backup records the agents.
 func (t *Target) agentFacts() (backup.Agents, error) {
 	configured, _, err := t.Agents()
 	if err != nil {
 		return backup.Agents{}, err
 	}
-	return backup.Agents{
-		Select: selection(configured),
-		Facts: func(ctx context.Context, kv backup.KeyReader) (catalog.Facts, []string, error) {
-			facts, err := agents.Facts(ctx, kv, configured)
-			decision, ghostErr := agents.Ghosts(kv, configured,
-				agents.Options{KeepPrefixes: Prefixes(t.Cluster.KeepLeased)})
-			early := agents.Keyless(configured, kv.Keys)
-			for _, r := range decision.Refusals {
-				if r.Configurable {
-					early = append(early,
-						"a restore will ask: "+r.What+" (agents or keep_leased in the configuration answer that now)")
-				}
-			}
-			return facts, early, errors.Join(err, ghostErr)
-		},
-	}, nil
+	return agentfacts.Of(configured, Prefixes(t.Cluster.KeepLeased)), nil
 }

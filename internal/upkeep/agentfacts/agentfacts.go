@@ -1,0 +1,32 @@
+// Package agentfacts connects agents with backups, which record what the agents observe.
+package agentfacts
+
+import (
+	"context"
+	"errors"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// Of returns how a backup records the agents. It warns of leased keys about which a restore would ask. keepLeased is
+// [agents.Options].KeepPrefixes.
+func Of(configured []agents.Configured, keepLeased []string) backup.Agents {
+	read := func(ctx context.Context, kv backup.KeyReader) (catalog.Facts, []string, error) {
+		facts, err := agents.Facts(ctx, kv, configured)
+		decision, ghostErr := agents.Ghosts(kv, configured, agents.Options{KeepPrefixes: keepLeased})
+
+		warnings := agents.Keyless(configured, kv.Keys)
+		for _, r := range decision.Refusals {
+			if r.Configurable {
+				warnings = append(warnings,
+					"a restore will ask: "+r.What+" (agents or keep_leased in the configuration answer that now)")
+			}
+		}
+		return facts, warnings, errors.Join(err, ghostErr)
+	}
+
+	return backup.Agents{Select: dbfile.Select(agents.Selection(configured)), Facts: read}
+}
