@@ -6,8 +6,8 @@ import "github.com/requorum/requorum/internal/text/advice"
 func OfferDataDir(restore advice.Choice) advice.Choice {
 	return restore.With(advice.Flag{Name: "--data-dir", Value: "DIR"}).
 		OnlyIf("the members' data is lost").
-		After("stop etcd on every member, and replace DIR by etcd's data dir").
-		Losing("what only their disks have, which were not seen and may be newer than the backups")
+		After("stop etcd on every member (DIR is its data dir)").
+		Losing("any newer writes on their disks, which were not seen")
 }
 
 // OfferInit returns the choice to give a configuration without members a way to the hosts.

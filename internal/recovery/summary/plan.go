@@ -24,6 +24,7 @@ func (w *Writer) Plan(p restore.Plan) {
 	switch {
 	case p.Hostless && w.resumes: // its first call has shown the rest
 		w.line("Prove the restore of %s from %s", p.Cluster, w.describeSource(p))
+		w.describeLoss(p)
 		return
 	case p.Replace != nil && p.Abandoned:
 		w.line("Abandon the replacement of member %s of %s", p.Replace.Member, p.Cluster)

@@ -21,7 +21,7 @@ func (a *App) ImplyCluster(cmd *cobra.Command) {
 	validate, run := cmd.Args, cmd.RunE
 	var implied []string
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		isByFlags := a.isByFlags(cmd)
+		isByFlags := a.HasSourceFlags(cmd)
 		mayBeNamed := len(args) > 0 && !notAName.MatchString(args[0])
 		if mayBeNamed && validate(cmd, args) == nil {
 			return nil // a mistyped name must not become a key, or the id of a backup
@@ -54,7 +54,7 @@ func (a *App) ImplyCluster(cmd *cobra.Command) {
 
 // ClusterNames returns the clusters of the configuration, or those in the stores that replace it.
 func (a *App) ClusterNames(cmd *cobra.Command) ([]string, error) {
-	if a.isByFlags(cmd) {
+	if a.HasSourceFlags(cmd) {
 		return a.ListStored(cmd)
 	}
 	return slices.Sorted(maps.Keys(a.ReadableConfig().Clusters)), nil

@@ -61,8 +61,8 @@ func (a *App) readVariables(cmd *cobra.Command) {
 	}
 }
 
-// isByFlags reports whether flags or their variables replace the configuration.
-func (a *App) isByFlags(cmd *cobra.Command) bool {
+// HasSourceFlags reports whether flags or their variables replace the configuration.
+func (a *App) HasSourceFlags(cmd *cobra.Command) bool {
 	a.readVariables(cmd)
 	return cmd.Flags().Changed("store") || cmd.Flags().Changed("endpoints")
 }

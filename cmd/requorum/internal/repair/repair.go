@@ -30,6 +30,7 @@ type repairFlags struct {
 	gone      []string
 	from      string
 	dataDir   string
+	source    wiring.SourceFlags
 }
 
 // A Program runs a whole command line with the connections of a repair, and reports its error.
@@ -49,7 +50,7 @@ etcd, or a command such as replace-member, restore, restore-keys or defrag, with
 a person can help, it says what to do, and exits with 1.
 
 It also asks what only you can know, such as whether a machine is gone. --yes does not answer that (exit code 14).
-Without a configuration, run it as root on the machine of a member.`,
+Without a configuration, run it as root on the machine of a member. With --store, it sees no disks.`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r := &repairRun{repairFlags: f, program: run, plain: plain}
@@ -62,6 +63,7 @@ Without a configuration, run it as root on the machine of a member.`,
 	flags.StringVar(&f.from, "from", "", "`SOURCE` if a restore is needed, such as file:PATH for a snapshot of etcdctl")
 	wiring.AddGone(flags, &f.gone)
 	wiring.AddDataDir(flags, &f.dataDir)
+	f.source.AddCluster(cmd)
 	return cmd
 }
 
@@ -84,7 +86,7 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 	if r.discovered, err = discoverUnlessConfigured(ctx, env, r.repairFlags); err != nil {
 		return err
 	}
-	if r.Target, err = env.Target(env.Named); err != nil {
+	if r.Target, err = env.TargetOr(&r.source, env.Named); err != nil {
 		return err
 	}
 	if r.Cluster.IsOutOfReach() {
@@ -216,6 +218,7 @@ func (r *repairRun) endAlarm(ctx context.Context, c diagnosis.Cause) error {
 
 // runCommand runs a command as if the person had typed it. The repair continues after one that is partly done.
 func (r *repairRun) runCommand(ctx context.Context, c diagnosis.Cause, command advice.Command) error {
+	command = r.WithSource(command)
 	args := slices.Concat(strings.Fields(command.Verb), command.Args)
 	for _, f := range command.Flags {
 		if args = append(args, f.Name); f.Value != "" {

@@ -22,9 +22,12 @@ import (
 )
 
 // discoverUnlessConfigured makes the cluster of this machine that of the call, if there is no configuration. It writes
-// one beside the spool, so that the remedies can be continued and undone like any other run. With a configuration, or
-// if a person has edited that of an earlier repair, it returns nil.
+// one beside the spool, so that the remedies can be continued and undone like any other run. With a configuration, with
+// --store, or if a person has edited that of an earlier repair, it returns nil.
 func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlags) (*setup.Cluster, error) {
+	if f.source.Given() {
+		return nil, refuseDataDirBesideStore(env, f)
+	}
 	if file, err := config.Find(env.ConfigFile); err == nil {
 		if f.dataDir != "" {
 			return nil, cli.Usage("--data-dir is for a machine without a configuration, and %s exists", file)
@@ -87,6 +90,23 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 	}
 	env.PrintNote("wrote this to %s; backups of the repair stay beside it, unencrypted", env.ConfigFile)
 	return found, nil
+}
+
+// refuseDataDirBesideStore returns an error if the flags are those of restore --data-dir.
+func refuseDataDirBesideStore(env *wiring.Env, f repairFlags) error {
+	if f.dataDir == "" {
+		return nil
+	}
+	t, err := env.TargetOr(&f.source, env.Named)
+	if err != nil {
+		return err
+	}
+
+	restore := advice.Run("restore", t.Cluster.Name).With(advice.Flag{Name: "--data-dir", Value: f.dataDir})
+	return &advice.Error{
+		Err:   cli.Usage("with --store or REQUORUM_STORE, repair reads no data dir"),
+		Offer: advice.Of(restore.Noting("writes the data dir from the backups")),
+	}
 }
 
 // offerDataDir adds the restore that needs no host to an error that keeps a repair from the hosts.

@@ -41,7 +41,7 @@ For several members or Patroni, run that once: it writes one file, and prints th
 			if len(args) == 2 {
 				return cli.Usage("to restore backup %s: requorum restore %s --at %[1]s", args[1], args[0])
 			}
-			if local.isHostless() || local.source.Given() { // nothing is overwritten then
+			if local.isHostless() || env.HasSourceFlags(cmd) { // nothing is overwritten then
 				return cli.MaxArgs(1)(cmd, args)
 			}
 			return env.ExactArgs("CLUSTER")(cmd, args)
@@ -55,7 +55,7 @@ For several members or Patroni, run that once: it writes one file, and prints th
 				return call.run(cmd.Context())
 			}
 			f.Source = local.source
-			return runRestore(cmd.Context(), env, args[0], f)
+			return runRestore(cmd.Context(), env, strings.Join(args, ""), f)
 		},
 	}
 	flags := cmd.Flags()
@@ -110,6 +110,9 @@ func prepareRestore(ctx context.Context, env *wiring.Env, name string,
 	t, err := env.TargetOr(&f.Source, name)
 	if err != nil {
 		return nil, nil, err
+	}
+	if t.IsByFlags() {
+		return nil, nil, wiring.RefuseWithoutHosts(t)
 	}
 	t.OutliveHangup(t.Spool().Dir, name)
 	if t, err = t.Elsewhere(ctx, &f); err != nil {

@@ -15,10 +15,8 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/recovery/hostless"
 	"github.com/requorum/requorum/internal/sys/disk"
-	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -70,12 +68,6 @@ func (f *hostlessFlags) validate(cmd *cobra.Command) error {
 		return cli.Usage("--%s %s", names[i], why)
 	}
 
-	if f.source.Given() && !f.isHostless() {
-		return &advice.Error{
-			Err:   cli.Usage("--data-dir is missing: without a configuration, requorum has no way to the hosts"),
-			Offer: advice.Of(decide.OfferDataDir(advice.Repeat())),
-		}
-	}
 	return cmp.Or(
 		reject(f.isHostless(), hostFlags, "needs a way to the hosts, and --data-dir stops and starts nothing: stop "+
 			"etcd yourself, and leave lost members out with --without"),
