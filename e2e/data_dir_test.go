@@ -1,0 +1,187 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// decided is the JSON of restore --data-dir.
+type decided struct {
+	Decision    string
+	Commands    map[string]string
+	LastCommand string `json:"last_command"`
+}
+
+// restoreDataDir runs the first call with the data dir of the first member, and with all members fenced.
+func (s *site) restoreDataDir(flags ...string) (d decided) {
+	s.t.Helper()
+	args := []string{"restore", "--data-dir", s.Members[0].DataDir, "-o", "json"}
+	for _, m := range s.Members {
+		args = append(args, "--fenced", m.Name)
+	}
+	s.run(append(args, flags...)...).Exits(s.t, command.ExitOK).Decode(s.t, &d)
+	return d
+}
+
+// runPrinted runs a printed command line with further flags.
+func (s *site) runPrinted(line string, flags ...string) command.Result {
+	s.t.Helper()
+	return s.run(append(command.Split(line)[1:], flags...)...)
+}
+
+// expectQuietBackup fails if the next backup raises an alarm.
+func (s *site) expectQuietBackup() {
+	s.t.Helper()
+	var next struct{ Alerts []string }
+	s.run("backup", "dcs", "-o", "json").Exits(s.t, command.ExitOK).Decode(s.t, &next)
+	if len(next.Alerts) > 0 {
+		s.t.Errorf("the backup after the restore alerts: %v", next.Alerts)
+	}
+}
+
+// An ordinary user gets one member back with one command: with the captured changes, and without stale leases.
+func TestDataDirOfOneMember(t *testing.T) {
+	t.Parallel()
+	for name, isS3 := range map[string]bool{"directory": false, "s3": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, s3: isS3})
+			u := newFlagUser(s)
+			etcdtest.Lease(t, s.Client(t), 30*time.Minute, "/leader")
+			u.run("backup", "prod").Exits(t, command.ExitOK)
+			serve := u.start("serve", "prod")
+			serve.WaitStderr(t, "changes are captured")
+			last, want := s.put(1, 3), s.rows()
+			until(t, "the captured changes", func() bool {
+				return strings.Contains(u.run("restore", "--data-dir", "copy", "--as", "copy", "--plan").Stdout, "3 keys")
+			})
+			serve.Kill(t)
+
+			u.run("restore", "--data-dir", "data").Exits(t, command.ExitRefused, "etcd still answers")
+			s.lose()
+			u.run("repair").Exits(t, command.ExitError, "restore prod --data-dir DIR", "not seen")
+			u.run("restore").Exits(t, command.ExitUsage, "restore prod --data-dir DIR")
+			restored := u.run("restore", "--data-dir", "data").Exits(t, command.ExitOK, "they were not seen")
+			u.run("restore", "--data-dir", "data").Exits(t, command.ExitRefused, "is not empty")
+
+			tool(t, "ln", "-sT", filepath.Join(u.options.Dir, "data"), s.Members[0].DataDir)
+			s.Start(t)
+			etcdtest.MustEqual(t, want, etcdtest.Rows(t, s.Client(t)))
+			if got := etcdtest.Revision(t, s.Client(t)); got < last+1e9 {
+				t.Errorf("revision %d is not raised", got)
+			}
+
+			u.follow(restored, "restore")
+			if next := u.run("backup", "prod").Exits(t, command.ExitOK); strings.Contains(next.Stderr, "new history") {
+				t.Errorf("the restore is not recorded: %s", next)
+			}
+		})
+	}
+}
+
+// A configuration without members leads to a command for each member, and one file decides for all.
+func TestDataDirsOfThreeMembers(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.unconfigureMembers()
+	s.put(1, 3)
+	kept := etcdtest.Lease(t, s.Client(t), time.Hour, "/registry/events/a")
+	want := etcdtest.Rows(t, s.Client(t))
+	s.backup()
+	first, third := s.Members[0], s.Members[2]
+
+	first.Kill(t)
+	third.Kill(t)
+	s.run("restore", "--data-dir", first.DataDir).Exits(t, command.ExitRefused, "etcd still answers", s.Members[1].Name)
+	s.lose()
+	s.run("repair", "--yes").Exits(t, command.ExitError, "requorum restore dcs --data-dir DIR", "not seen")
+	s.run("restore", "dcs").Exits(t, command.ExitUsage, "requorum restore dcs --data-dir DIR", "not seen")
+	s.run("export", "--prepared", "-f", "db").Exits(t, command.ExitOK, "need this one file", "--data-dir")
+	s.run("restore", "--data-dir", first.DataDir, "--yes").Exits(t, command.ExitRefused, "--fenced "+third.Name)
+
+	stored := s.objects()
+	d, other := s.restoreDataDir("--name", first.Name), s.restoreDataDir()
+	if _, err := os.Stat(first.DataDir); err == nil || !slices.Equal(s.objects(), stored) {
+		t.Error("the first call has written a data dir, or to the store")
+	}
+	if info, err := os.Stat(filepath.Join(s.dir, d.Decision)); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("the file is not private: %v, %v", info, err)
+	}
+
+	// A member from another file does not join, and is not written anew while the cluster runs.
+	s.runPrinted(other.Commands[third.Name]).Exits(t, command.ExitOK)
+	for _, m := range []*etcdtest.Member{first, first, s.Members[1]} {
+		s.runPrinted(d.Commands[m.Name]).Exits(t, command.ExitOK)
+	}
+	for _, m := range s.Members {
+		m.Start(t)
+	}
+	first.WaitHealthy(t)
+	until(t, "the rejection", func() bool { return strings.Contains(third.LogTail(500), "cluster ID mismatch") })
+	third.Kill(t)
+	third.Wipe(t)
+	s.runPrinted(d.Commands[third.Name]).Exits(t, command.ExitRefused, "the cluster of this file already runs")
+
+	s.Kill(t)
+	s.runPrinted(d.Commands[third.Name]).Exits(t, command.ExitOK)
+	s.Start(t)
+	s.runPrinted(d.LastCommand).Exits(t, command.ExitOK, "on every member, as predicted")
+	for _, m := range s.Members {
+		client := s.Client(t, m.ClientURL)
+		etcdtest.MustEqual(t, want, etcdtest.Rows(t, client))
+		if leases := etcdtest.Leases(t, client); leases[kept] != 3600 {
+			t.Errorf("%s has the leases %v", m.Name, leases)
+		}
+	}
+	s.expectQuietBackup()
+}
+
+// A past state of three members becomes one member elsewhere, while the original serves.
+func TestDataDirOfACopy(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.put(1, 2)
+	want := s.rows()
+	s.put(3, 5)
+	s.backup()
+
+	other := etcdtest.StartCluster(t, etcdtest.Options{Members: 1, NotStarted: true})
+	m := other.Members[0]
+	s.run("restore", "--as", "copy", "--at", "3", "--data-dir", m.DataDir, "--name", m.Name,
+		"--initial-advertise-peer-urls", m.PeerURL).Exits(t, command.ExitOK)
+
+	other.Start(t)
+	etcdtest.MustEqual(t, want, etcdtest.Rows(t, other.Client(t)))
+}
+
+// A snapshot file needs no store, and etcd starts on a separate WAL. A call that may not sign, or may not write,
+// records nothing, and its printed command does.
+func TestDataDirWithFewRights(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+export HOME=$PWD XDG_CACHE_HOME=; spool='--spool-dir s --allow-tmpfs-spool'
+lose() { kill -9 $!; wait $! || true; rm -rf one wal; }
+quiet() { requorum backup "$@" >out 2>&1; ! grep 'new history' out || exit 9; }
+last() { eval "$user $(tail -1 out)" >next; tee out <next; }
+
+up one 2379; requorum init dcs --store b --encrypt $spool; lose
+requorum restore --store b --identity-file requorum.key $spool --data-dir one --wal-dir wal >out
+up one 2379 --wal-dir wal; last; grep -q 'no signing key' out
+cp one/member/requorum.restore .; last; quiet dcs
+
+requorum export -f db; rm requorum.yaml; requorum backup --store plain $spool; chmod -R a+rX plain; lose
+user='setpriv --reuid 12345 --regid 12345 --clear-groups'
+$user requorum restore --store plain --spool-dir own --allow-tmpfs-spool --data-dir one >out
+as=$user up one 2379; last; grep -q 'permission denied' out
+cp one/member/requorum.restore .; user= last; quiet --store plain $spool; lose
+
+requorum restore --from file:db --target-version 3.7.0 $spool --data-dir one >out
+up one 2379; requorum restore --decision one/member/requorum.restore $spool`).Exits(t, command.ExitOK)
+}
