@@ -62,7 +62,7 @@ func Backup(ctx context.Context, repo *repository.Repository, etcd clientv3.Conf
 	return backup.Take(ctx, backup.TakeOptions{
 		Cluster: repo.Cluster(), Client: client, Repository: repo,
 		Spool:  backup.Spool{Dir: spoolDir, AllowMemory: true},
-		Agents: agentfacts.Of([]agents.Configured{allScopes}, nil),
+		Agents: agentfacts.Of([]agents.Configured{allScopes}, agents.Options{OpenPaused: true}),
 	})
 }
 

@@ -185,3 +185,22 @@ cp one/member/requorum.restore .; user= last; quiet --store plain $spool; lose
 requorum restore --from file:db --target-version 3.7.0 $spool --data-dir one >out
 up one 2379; requorum restore --decision one/member/requorum.restore $spool`).Exits(t, command.ExitOK)
 }
+
+// A login is needed only for the proof, which finds the member without --endpoints.
+func TestDataDirWithTLSAndALogin(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1, TLS: true}})
+	s.EnableAuth(t, "secret")
+	store := []string{"--store", "bk", "--spool-dir", s.spool, "--allow-tmpfs-spool"}
+	login := []string{"--ca", s.Certs.CA, "--cert", s.Certs.Client.Cert, "--key", s.Certs.Client.Key,
+		"--user", "root:secret"}
+	running := slices.Concat(store, login, []string{"--endpoints", s.endpoints[0]})
+	s.run(append([]string{"status", "prod"}, running...)...).Exits(t, 2, "--user root")
+	s.run(append([]string{"backup", "prod"}, running...)...).Exits(t, command.ExitOK)
+	s.lose()
+
+	d := s.restoreDataDir(store...)
+	s.Start(t)
+	s.runPrinted(d.LastCommand).Exits(t, command.ExitError, "--ca, --cert and --key")
+	s.runPrinted(d.LastCommand, login...).Exits(t, command.ExitOK, "as predicted")
+}

@@ -116,6 +116,7 @@ func TestEmptyStartByFlags(t *testing.T) {
 	s.Start(t)
 	u.run("backup").Exits(t, command.ExitOK)
 	u.run("status", "-o", "json").Exits(t, 2, `"name": "--store"`)
+	u.run("repair").Exits(t, command.ExitRefused, "--data-dir DIR")
 
 	serve := u.start("serve")
 	serve.WaitStderr(t, "msg=serving")

@@ -58,7 +58,8 @@ func failedLogin(err error) Check {
 		Detail: fmt.Sprintf("the restored cluster could not be proven: %v", err)}
 	switch {
 	case errors.Is(err, dbfile.ErrLoginMissing):
-		c.Detail += "; set username and password_file of a user with the root role as it was when the backup was taken"
+		c.Detail += "; set username and password_file of a user with the root role as it was when the backup was taken" +
+			" (with --store: --user)"
 	case errors.Is(err, dbfile.ErrNoUser):
 		c.Detail += "; configure one of them as username, or a certificate with that common name"
 	case errors.Is(err, dbfile.ErrWrongCreds):

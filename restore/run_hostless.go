@@ -28,6 +28,10 @@ func (x *execution) executeHostless(ctx context.Context) (Report, error) {
 		n.Begin(x.plan.shown(), x.resumed)
 	}
 
+	if x.plan.holdsAgents() {
+		x.Progress.Say("      you can interrupt this command and repeat it, also with further flags")
+	}
+
 	for i := range x.plan.Steps {
 		err := x.runStep(ctx, &x.plan.Steps[i])
 		if errors.Is(err, ErrAgents) {

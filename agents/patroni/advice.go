@@ -76,7 +76,11 @@ func (b baseline) warnings(answers []answer) (all []string) {
 	last, known := b.primary()
 	isUnexplained := !known && !b.Unused && !b.Complete && !b.lacksOnlyGoneNodes(answers)
 	if isUnexplained || b.mayMissSuccessor() || b.Furthest.Timeline > max(last.Position.Timeline, b.Then.Timeline) {
-		all = append(all, "A newly added node may be the last primary: start it, or list it in `rest`")
+		warning := "A newly added node may be the last primary: start it"
+		if !b.Hostless {
+			warning += ", or list it in `rest`"
+		}
+		all = append(all, warning)
 	}
 	answers, unasked := b.Gone.without(answers, b.Unasked)
 	if b.Overwrites && (len(unasked) > 0 || slices.ContainsFunc(answers, func(w answer) bool { return w.err != nil })) {

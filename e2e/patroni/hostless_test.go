@@ -1,6 +1,7 @@
 package patroni
 
 import (
+	"strings"
 	"sync"
 	"testing"
 
@@ -9,7 +10,7 @@ import (
 )
 
 // etcd is lost in a switchover, and the successor is missing. Without disks, nothing shows that a has handed over, so
-// no node is released until b is back.
+// no node is released.
 func TestHostlessAfterASwitchover(t *testing.T) {
 	need.Tier(t, need.Nightly)
 	t.Parallel()
@@ -55,8 +56,14 @@ func TestHostlessAfterASwitchover(t *testing.T) {
 		t.Fatal("a was released")
 	}
 
+	// Only a disk would show that the timeline of b continues that of a, so a person chooses.
 	b.start()
-	printed(decided.LastCommand).Exits(t, command.ExitOK)
+	l.until("the question", func() bool {
+		waited := printed(decided.LastCommand+" --agent-deadline 15s").Exits(t, command.ExitAgents)
+		return strings.Contains(waited.Stderr, "timeline 3")
+	})
+	a.kill()
+	printed(decided.LastCommand+" --accept-unverified main").Exits(t, command.ExitOK)
 	if l.accounted("b"); b.lacks([]int64{0}) > 0 {
 		t.Error("b was rewound")
 	}

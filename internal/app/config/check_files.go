@@ -11,7 +11,8 @@ import (
 
 // TLSConfig returns what a client of these endpoints needs: nil when none of them is https. See [TLS.Config].
 func (c Connection) TLSConfig(now func() time.Time) (*tls.Config, error) {
-	if !slices.ContainsFunc(c.Endpoints, URL.HTTPS) {
+	isForLaterEndpoints := len(c.Endpoints) == 0 && c.TLS != nil // a restore finds them in the backup
+	if !slices.ContainsFunc(c.Endpoints, URL.HTTPS) && !isForLaterEndpoints {
 		return nil, nil
 	}
 	return c.Access.TLSConfig(now)

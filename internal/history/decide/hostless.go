@@ -1,10 +1,16 @@
 package decide
 
-import "github.com/requorum/requorum/internal/text/advice"
+import (
+	"slices"
+
+	"github.com/requorum/requorum/internal/text/advice"
+)
+
+var dataDirFlag = advice.Flag{Name: "--data-dir", Value: "DIR"}
 
 // OfferDataDir returns a choice of restore as one that needs no way to the hosts.
 func OfferDataDir(restore advice.Choice) advice.Choice {
-	return restore.With(advice.Flag{Name: "--data-dir", Value: "DIR"}).
+	return restore.With(dataDirFlag).
 		OnlyIf("the members' data is lost").
 		After("stop etcd on every member (DIR is its data dir)").
 		Losing("any newer writes on their disks, which were not seen")
@@ -34,4 +40,16 @@ func OfferStore() advice.Choice {
 	choice := OfferDataDir(advice.RunGlobal("restore").With(advice.Flag{Name: "--store", Value: "URL"}))
 	choice.If += ", and requorum has backups at URL"
 	return choice
+}
+
+// WithoutHosts returns a choice that replaces a running cluster as one that needs no way to the hosts. It returns
+// other choices as they are.
+func WithoutHosts(c advice.Choice) advice.Choice {
+	stopsEtcd := func(f advice.Flag) bool { return f.Name == "--replace-healthy" }
+	if c.Command.Verb != string(Restore) || !slices.ContainsFunc(c.Command.Flags, stopsEtcd) {
+		return c
+	}
+
+	c.Command.Flags = slices.DeleteFunc(slices.Clone(c.Command.Flags), stopsEtcd)
+	return c.With(dataDirFlag).After("stop etcd on every member, and move its data dir, DIR, away")
 }

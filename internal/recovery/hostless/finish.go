@@ -194,8 +194,12 @@ func (s *search) explain(missing []restore.Member) error {
 	}
 
 	step := "start etcd on " + strings.Join(names, ", ") + ", with the data dir of this file"
-	if errors.Is(err, cluster.ErrAuth) || errors.Is(err, cluster.ErrTLS) {
+	switch {
+	case errors.Is(err, cluster.ErrAuth), errors.Is(err, cluster.ErrTLS):
 		step = "add what etcd asks for: --ca, --cert and --key, or --user"
+	case errors.Is(err, cluster.ErrSilent), errors.Is(err, errOtherCluster):
+		step += ". Members from different files never join: if one has another data dir, stop etcd everywhere, move " +
+			"that data dir away, write it from this file, and start all"
 	}
 	choices := []advice.Choice{advice.After(step)}
 

@@ -11,12 +11,12 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// Of returns how a backup records the agents. It warns of leased keys about which a restore would ask. keepLeased is
-// [agents.Options].KeepPrefixes.
-func Of(configured []agents.Configured, keepLeased []string) backup.Agents {
+// Of returns how a backup records the agents. It warns of leased keys about which a restore with these options would
+// ask.
+func Of(configured []agents.Configured, restore agents.Options) backup.Agents {
 	read := func(ctx context.Context, kv backup.KeyReader) (catalog.Facts, []string, error) {
 		facts, err := agents.Facts(ctx, kv, configured)
-		decision, ghostErr := agents.Ghosts(kv, configured, agents.Options{KeepPrefixes: keepLeased})
+		decision, ghostErr := agents.Ghosts(kv, configured, restore)
 
 		warnings := agents.Keyless(configured, kv.Keys)
 		for _, r := range decision.Refusals {

@@ -62,6 +62,7 @@ func runBackup(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, na
 	if err != nil {
 		return err
 	}
+	wiring.WarnOfNewDefault(ctx, t, name)
 	if dryRun {
 		return backupDryRun(ctx, t)
 	}

@@ -4,7 +4,10 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"os"
 	"strings"
+
+	"golang.org/x/term"
 
 	"github.com/requorum/requorum/internal/text/safetext"
 )
@@ -38,4 +41,28 @@ func (a *App) AskWhether(ctx context.Context, statement string) (isTrue bool, er
 	var answer string
 	a.Reporter.Aside(func() { answer, err = a.Ask(ctx, "Is it true that "+safetext.Line(statement)+"? [yes/no] ") })
 	return strings.EqualFold(answer, "yes") || strings.EqualFold(answer, "y"), err
+}
+
+// AskSecret is like Ask on the terminal of this process, which does not show the answer.
+func (a *App) AskSecret(ctx context.Context, question string) (string, error) {
+	terminal := int(os.Stdin.Fd())
+	before, err := term.GetState(terminal)
+	if err != nil {
+		return "", err
+	}
+	fmt.Fprint(a.Err, question)
+	defer fmt.Fprintln(a.Err)
+
+	answer := make(chan []byte, 1)
+	go func() {
+		secret, _ := term.ReadPassword(terminal) // the caller rejects an empty one
+		answer <- secret
+	}()
+	select {
+	case <-ctx.Done():
+		_ = term.Restore(terminal, before) // the terminal may be gone
+		return "", context.Cause(ctx)
+	case secret := <-answer:
+		return string(secret), nil
+	}
 }

@@ -176,8 +176,7 @@ func adviceFor(err error) string {
 	case errors.Is(err, restore.ErrDeclined):
 		return "nothing was changed; to continue, the name of the cluster must be typed as in the configuration"
 	case errors.Is(err, seal.ErrCannotDecrypt):
-		return "give the key that fits as identity_file in the configuration; commands that only read also take " +
-			"--identity-file FILE"
+		return "give the key that fits as identity_file in the configuration, or as --identity-file FILE"
 	}
 	return ""
 }

@@ -64,6 +64,7 @@ Without a configuration, run it as root on the machine of a member. With --store
 	wiring.AddGone(flags, &f.gone)
 	wiring.AddDataDir(flags, &f.dataDir)
 	f.source.AddCluster(cmd)
+	f.source.Restores = true
 	return cmd
 }
 

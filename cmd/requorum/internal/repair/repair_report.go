@@ -128,6 +128,9 @@ func (r *repairRun) finish(result repair.Result, failed error) error {
 func (r *repairRun) spellCause(c diagnosis.Cause) diagnosis.Cause {
 	choices := c.Choices()
 	for i := range choices {
+		if !r.Restorable() && r.Cluster.Distribution == "" {
+			choices[i] = decide.WithoutHosts(choices[i])
+		}
 		choices[i].Command.Line = r.Spell(choices[i].Command)
 	}
 	if c.Otherwise = choices; c.Remedy != nil {

@@ -44,7 +44,7 @@ func (f *hostlessFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.decision, "decision", "", "continue with the `FILE` that the first call with --data-dir has written")
 
 	f.source.AddCluster(cmd)
-	f.source.NeedsNoEtcd = true
+	f.source.NeedsNoEtcd, f.source.Restores = true, true
 }
 
 func (f *hostlessFlags) isHostless() bool { return f.dataDir != "" || f.decision != "" }

@@ -48,13 +48,25 @@ func (c hostlessCall) showBegun(t *wiring.Target, result hostless.Result) error 
 	case result.DataDir == "":
 		c.showSteps(out)
 	case result.Plan.Elsewhere != "":
-		c.say("\n%s Start etcd on it.", describeDataDir(result))
+		c.say("\n%s Start etcd on it, with ports that are free:", describeDataDir(result))
+		c.sayCommand(c.startOfCopy(result))
 	default:
 		c.say("\n%s Start etcd on it.", describeDataDir(result))
 		c.say("Then this proves the restore, and records it, so that the next backup raises no alarm:")
 		c.sayCommand(out.LastCommand)
 	}
 	return nil
+}
+
+// startOfCopy returns a command that starts a copy with one member beside its original.
+func (c hostlessCall) startOfCopy(result hostless.Result) string {
+	const clientURL = "http://127.0.0.1:12379"
+	words := []string{"etcd", "--name", result.Member, "--data-dir", result.DataDir}
+	if c.walDir != "" {
+		words = append(words, "--wal-dir", c.walDir)
+	}
+	return safetext.Command(append(words, "--listen-peer-urls", "http://127.0.0.1:12380",
+		"--listen-client-urls", clientURL, "--advertise-client-urls", clientURL)...)
 }
 
 // showSteps prints what a person does with the file of a decision.

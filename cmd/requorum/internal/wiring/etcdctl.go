@@ -25,7 +25,21 @@ func (env *Env) ReadEtcdctl(f *SourceFlags, name string) error {
 		}
 		used.print(env.App)
 	}
-	return f.splitUser()
+
+	isLikeEtcdctl := f.user != ""
+	if err := f.splitUser(); err != nil {
+		return err
+	}
+	if !isLikeEtcdctl || f.Password != "" || f.passwordFile != "" {
+		return nil
+	}
+
+	if !cli.IsTerminal(env.In) {
+		return cli.Usage("user %s has no password: add --password-file, or set ETCDCTL_PASSWORD", f.Username)
+	}
+	var err error
+	f.Password, err = env.AskSecret(env.Context(), "Password of "+f.Username+": ")
+	return err
 }
 
 // ReadEtcdctlUser returns the user and the password in etcdctl's variables, which can be empty.

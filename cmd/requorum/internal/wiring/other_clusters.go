@@ -71,7 +71,7 @@ func (env *Env) adoptOnlyCluster(ctx context.Context, f *SourceFlags) (name stri
 	switch {
 	case err != nil:
 		return "", err
-	case len(paths) == 0, slices.Contains(paths, config.DefaultCluster):
+	case len(paths) == 0, slices.Contains(paths, config.DefaultCluster) && !f.Restores:
 		return "", nil
 	case len(paths) > 1:
 		return "", cli.Usage("CLUSTER is missing: %s has backups of %s: use one of these names, or --path",
@@ -113,4 +113,18 @@ func findPaths(ctx context.Context, stores []string) ([]string, error) {
 		return paths, nil
 	}
 	return nil, err
+}
+
+// WarnOfNewDefault warns a writer without a name that begins the cluster default beside other clusters. One of them
+// may be the same etcd.
+func WarnOfNewDefault(ctx context.Context, t *Target, name string) {
+	if !t.IsByFlags() || name != "" || t.Cluster.Path != config.DefaultCluster {
+		return
+	}
+
+	others, _ := setup.StoredPaths(ctx, t.Config, t.Cluster) // the command reports a store that fails
+	if len(others) > 0 && !slices.Contains(others, config.DefaultCluster) {
+		t.Log().Warn("the store has backups of " + strings.Join(others, ", ") + ", and this call begins separate ones, " +
+			"called default. To continue the others, write their name after the command")
+	}
 }

@@ -43,6 +43,8 @@ type SourceFlags struct {
 	// IsWriter means that the command changes the backups. Without a name it works on the cluster default, and never
 	// on another one that it finds in the stores.
 	IsWriter bool
+	// Restores means that the cluster default is not preferred to others, which may have newer backups of the same etcd.
+	Restores bool
 	// NeedsNoEtcd means that the endpoints have no default.
 	NeedsNoEtcd bool
 

@@ -33,9 +33,13 @@ func (env *Env) TargetOr(f *SourceFlags, name string) (*Target, error) {
 		}
 	}
 
+	user := f.user
 	t, err := env.ClusterFromFlags(f, name)
 	if err != nil {
 		return nil, err
+	}
+	if user != "" { // splitUser has emptied the flag, which suggested commands repeat
+		f.user, f.Username = f.Username, ""
 	}
 	env.UseFlags(t.Cluster.Name)
 	env.Sweep(ctx, t.Spool().Dir)

@@ -231,5 +231,8 @@ func (t *Target) agentFacts() (backup.Agents, error) {
 	if err != nil {
 		return backup.Agents{}, err
 	}
-	return agentfacts.Of(configured, Prefixes(t.Cluster.KeepLeased)), nil
+
+	// A restore by flags holds every scope of Patroni, so none lacks a configuration.
+	restore := agents.Options{KeepPrefixes: Prefixes(t.Cluster.KeepLeased), OpenPaused: t.IsByFlags()}
+	return agentfacts.Of(configured, restore), nil
 }
