@@ -54,7 +54,8 @@ var mainJobs = []string{
 	"TestCapturedRestore", "TestDrillPastRevision", "TestRollbackAfterWrites", "TestRestoreBeforeMistake",
 	"TestRestoreKeysIsUndone", "TestReadThePast", "TestRecoverConfiguration", "TestJSONContract", "TestDefaultOutput",
 	"TestRefusals", "TestServe", "TestRepairWhileTheStoreIsAway", "TestRepairOfACriticalCluster",
-	"TestRepairAfterAWrongDataDir", "TestDataDirOfOneMember", "TestDataDirsOfThreeMembers", "TestByFlags", "TestFlagsRefuseConfiguredBackups",
+	"TestRepairAfterAWrongDataDir",
+	"TestDataDirOfOneMember", "TestDataDirsOfThreeMembers", "TestByFlags", "TestFlagsRefuseConfiguredBackups",
 }
 
 func newSite(t *testing.T, o siteOptions) *site {

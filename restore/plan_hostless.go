@@ -78,10 +78,6 @@ func (pl *planner) completeHostless(ctx context.Context, plan *Plan, g *groundwo
 		return err
 	}
 	plan.Checks = append(plan.Checks, checkQuota("", State{}, plan.Prepared.Size))
-	if pl.Elsewhere == nil {
-		plan.Checks = append(plan.Checks, Check{Name: "old disks", Status: CheckUnknown,
-			Detail: "they were not seen, and may be newer than this state: keep them"})
-	}
 	return pl.preparer.awaitPrediction(ctx, plan, p)
 }
 

@@ -57,6 +57,7 @@ func ProveHostless(ctx context.Context, o Options, plan Plan) (Report, error) {
 	}
 
 	x := &execution{parts: r.parts, plan: &plan, begun: r.asked, resumed: true}
+	x.before = r.asked.Sub(plan.Started).Seconds() // the work by hand is a part of the outage
 	return x.executeHostless(ctx)
 }
 

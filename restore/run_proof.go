@@ -205,7 +205,7 @@ type exitRecord struct {
 func (x prover) checkRunning(ctx context.Context, targets []Placed, statuses []cluster.MemberStatus,
 	looks map[string]exitRecord) error {
 	for i, m := range targets {
-		if statuses[i].Err == nil || x.isHostless {
+		if statuses[i].Err == nil || m.On == nil { // a hostless plan has no host to ask
 			delete(looks, m.Name)
 			continue
 		}

@@ -32,7 +32,8 @@ func compareDataDirs(b *testing.B, s settings, from backupStore, holds contents,
 		return execution{seconds: unpacked.seconds + restored.seconds, cpu: unpacked.cpu + restored.cpu}
 	}
 
-	c := &comparison{what: "one data dir", of: holds, oursIs: "restore --data-dir", baseIs: "age, zstd, etcdutl", unit: "s"}
+	c := &comparison{what: "one data dir", of: holds, oursIs: "restore --data-dir", baseIs: "age, zstd, etcdutl",
+		unit: "s"}
 	c.compareRuns(s.pairs, withRequorum, byHand)
 	if restorePeak > 0 {
 		c.remark("%-26s %s", "memory, to a whole restore", number(float64(c.peak)/float64(restorePeak)))

@@ -40,7 +40,6 @@ func serveByFlags(ctx context.Context, env *wiring.Env, f serveFlags, name strin
 	if err := wiring.RefusePlainByFlags(ctx, t, repo, name); err != nil {
 		return err
 	}
-	wiring.WarnOfNewDefault(ctx, t, name)
 	if err := checkUsable(t); err != nil {
 		return err
 	}

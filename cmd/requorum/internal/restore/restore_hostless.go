@@ -41,7 +41,8 @@ func (f *hostlessFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.layout.InitialCluster, "initial-cluster", "",
 		"with --data-dir: all members, as `NAME=URL,…` (default from the backup)")
 	flags.String("initial-cluster-token", "", "accepted for etcdutl's sake; every restore has a random `TOKEN`")
-	flags.StringVar(&f.decision, "decision", "", "continue with the `FILE` that the first call with --data-dir has written")
+	flags.StringVar(&f.decision, "decision", "",
+		"continue with the `FILE` that the first call with --data-dir has written")
 
 	f.source.AddCluster(cmd)
 	f.source.NeedsNoEtcd, f.source.Restores = true, true

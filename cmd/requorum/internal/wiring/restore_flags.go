@@ -145,7 +145,8 @@ func RefuseWithoutHosts(t *Target) error {
 		}
 	}
 	return &advice.Error{
-		Err:   cli.Usage("cluster %s has no members in the configuration, so requorum has no way to its hosts", t.Cluster.Name),
+		Err: cli.Usage("cluster %s has no members in the configuration, so requorum has no way to its hosts",
+			t.Cluster.Name),
 		Offer: advice.Of(decide.OfferDataDir(restore), decide.OfferInit(t.Cluster.Name)),
 	}
 }
