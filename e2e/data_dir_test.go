@@ -55,18 +55,20 @@ func TestDataDirOfOneMember(t *testing.T) {
 			s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, s3: isS3})
 			u := newFlagUser(s)
 			etcdtest.Lease(t, s.Client(t), 30*time.Minute, "/leader")
-			u.run("backup", "prod").Exits(t, command.ExitOK)
 			serve := u.start("serve", "prod")
 			serve.WaitStderr(t, "changes are captured")
+			serve.WaitStderr(t, "run is done")
 			last, want := s.put(1, 3), s.rows()
 			until(t, "the captured changes", func() bool {
-				return strings.Contains(u.run("restore", "--data-dir", "copy", "--as", "copy", "--plan").Stdout, "3 keys")
+				var plan struct{ Source struct{ Revision int64 } }
+				u.run("restore", "--data-dir", "copy", "--as", "copy", "--plan", "-o", "json").Decode(t, &plan)
+				return plan.Source.Revision == last
 			})
 			serve.Kill(t)
 
 			u.run("restore", "--data-dir", "data").Exits(t, command.ExitRefused, "etcd still answers")
 			s.lose()
-			u.run("repair").Exits(t, command.ExitError, "restore prod --data-dir DIR", "not seen")
+			u.run("repair").Exits(t, command.ExitError, "still have their data", "restore prod --data-dir DIR")
 			u.run("restore").Exits(t, command.ExitUsage, "restore prod --data-dir DIR")
 			restored := u.run("restore", "--data-dir", "data").Exits(t, command.ExitOK, "disks were not seen")
 			u.run("restore", "--data-dir", "data").Exits(t, command.ExitRefused, "is not empty")

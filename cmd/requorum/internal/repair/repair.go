@@ -90,6 +90,9 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 	if r.Target, err = env.TargetOr(&r.source, env.Named); err != nil {
 		return err
 	}
+	if r.IsByFlags() && len(r.Cluster.Endpoints) == 0 {
+		return cli.Usage("this machine has a configuration of %s: leave --store out, or add --endpoints", r.Cluster.Name)
+	}
 	if r.Cluster.IsOutOfReach() {
 		return r.Cluster.Distribution.Refusal(r.Cluster.Name)
 	}

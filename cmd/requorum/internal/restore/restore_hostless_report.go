@@ -139,8 +139,12 @@ func hostOf(m restore.Member) string {
 }
 
 func describeDataDir(r hostless.Result) string {
+	owner := r.Owner
+	if owner == "root" { // nothing has shown the user of etcd
+		owner += " (if etcd runs as another user, change that with chown -R)"
+	}
 	return fmt.Sprintf("%s is restored: member %s, %s, owned by %s.", r.DataDir, r.Member,
-		summary.Keys(r.Plan.Prepared.Keys), r.Owner)
+		summary.Keys(r.Plan.Prepared.Keys), owner)
 }
 
 // showInstalled prints the result of the call on a host.

@@ -13,6 +13,8 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/recovery/summary"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -73,6 +75,8 @@ func (env *Env) adoptOnlyCluster(ctx context.Context, f *SourceFlags) (name stri
 		return "", err
 	case len(paths) == 0, slices.Contains(paths, config.DefaultCluster) && !f.Restores:
 		return "", nil
+	case len(paths) > 1 && f.Restores:
+		return "", env.askWhichToRestore(ctx, f)
 	case len(paths) > 1:
 		return "", cli.Usage("CLUSTER is missing: %s has backups of %s: use one of these names, or --path",
 			strings.Join(f.Stores, ", "), strings.Join(paths, ", "))
@@ -85,6 +89,35 @@ func (env *Env) adoptOnlyCluster(ctx context.Context, f *SourceFlags) (name stri
 		name = last
 	}
 	return name, env.Flags.Set("path", f.Path) // for suggested commands
+}
+
+// askWhichToRestore returns the error for a restore without a name, if the stores have several clusters. Two of them
+// can be the same etcd, so it shows how far the backups of each reach.
+func (env *Env) askWhichToRestore(ctx context.Context, f *SourceFlags) error {
+	all, err := env.storedTargets(ctx, f)
+	if err != nil {
+		return err
+	}
+
+	var rows []string
+	for _, t := range all {
+		rows = append(rows, t.Cluster.Name+": "+describeLastBackup(ctx, t))
+	}
+	return cli.Usage("CLUSTER is missing: write one of these names after the command. If several are of your etcd, "+
+		"take the one with the newest backup:\n  %s", strings.Join(rows, "\n  "))
+}
+
+func describeLastBackup(ctx context.Context, t *Target) string {
+	var backups []catalog.Snapshot
+	if repo, err := t.Repository(ctx); err == nil {
+		backups, _ = repo.Marked(ctx) // the restore reports a store that fails
+	}
+
+	last, isKnown := health.Stored{Snapshots: backups}.Newest()
+	if !isKnown {
+		return "last backup not known"
+	}
+	return fmt.Sprintf("last backup of %s, at revision %d", summary.Moment(last.Time, cli.Now()), last.Revision)
 }
 
 // listStored is [cli.App.ListStored].
