@@ -22,7 +22,7 @@ func (a *App) ImplyCluster(cmd *cobra.Command) {
 	var implied []string
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		isByFlags := a.HasSourceFlags(cmd)
-		mayBeNamed := len(args) > 0 && !notAName.MatchString(args[0])
+		mayBeNamed := len(args) == 0 || !notAName.MatchString(args[0])
 		if mayBeNamed && validate(cmd, args) == nil {
 			return nil // a mistyped name must not become a key, or the id of a backup
 		}
