@@ -56,6 +56,10 @@ var (
 // findUnquotedSchedules returns a problem for each line with a cron expression that YAML accepts only in quotes. It
 // returns nil unless these quotes make the file valid YAML.
 func findUnquotedSchedules(file string, data []byte) Problems {
+	if len(data) > maxFile {
+		return nil
+	}
+
 	var problems Problems
 	lines := strings.Split(string(data), "\n")
 	for i, line := range lines {
