@@ -11,16 +11,18 @@ import (
 )
 
 func TestDeletionWatch(t *testing.T) {
-	var keys int64
+	var keys, writtenMeanwhile int64
 	var isAway, hasSearched bool
 	d := deletionWatch{
 		interval: countInterval,
 		count:    func(context.Context, string) (int64, error) { return keys, nil },
-		search: func(_ context.Context, _ []cluster.MemberStatus, keys int64) ([]health.Finding, error) {
+		search: func(_ context.Context, _ []cluster.MemberStatus, count keyCounter) ([]health.Finding, error) {
+			keys += writtenMeanwhile
+			counted, _ := count()
 			switch hasSearched = true; {
 			case isAway:
 				return nil, errors.New("no store answers")
-			case keys < 500:
+			case counted < 500:
 				return make([]health.Finding, 1), nil
 			}
 			return nil, nil
@@ -29,7 +31,7 @@ func TestDeletionWatch(t *testing.T) {
 	o := health.Observation{Time: time.Now(), Members: []health.Member{{Healthy: true}}}
 	for _, step := range []struct {
 		name                     string
-		keys                     int64
+		keys, writtenMeanwhile   int64
 		isAway, searches, alerts bool
 	}{
 		{name: "the start", keys: 1000, searches: true},
@@ -39,8 +41,9 @@ func TestDeletionWatch(t *testing.T) {
 		{name: "they are away again", keys: 10, isAway: true, searches: true, alerts: true},
 		{name: "the keys are back", keys: 950, searches: true},
 		{name: "more work", keys: 960},
+		{name: "keys are written while the stores are read", keys: 10, writtenMeanwhile: 950, searches: true},
 	} {
-		keys, isAway, hasSearched = step.keys, step.isAway, false
+		keys, writtenMeanwhile, isAway, hasSearched = step.keys, step.writtenMeanwhile, step.isAway, false
 		o.Time = o.Time.Add(2 * countInterval)
 		o.Members[0].Revision++
 		if alerts := len(d.update(t.Context(), o)) > 0; alerts != step.alerts || hasSearched != step.searches {

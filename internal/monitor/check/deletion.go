@@ -20,9 +20,9 @@ import (
 var ErrUndecided = errors.New("the stores could not be compared with the cluster")
 
 // FindDeletion returns the problem that [Run] reports of a mass deletion, if any. The cluster must serve, with these
-// members and this number of keys. If captured changes cannot be read, the backups alone count.
+// members. If captured changes cannot be read, the backups alone count.
 func (t Target) FindDeletion(ctx context.Context, repo *repository.Repository, statuses []cluster.MemberStatus,
-	keys int64) ([]health.Finding, error) {
+	countKeys func() (int64, error)) ([]health.Finding, error) {
 	h := t.history(ctx, repo, statuses)
 	if h.Unknown {
 		return nil, ErrUndecided
@@ -34,6 +34,13 @@ func (t Target) FindDeletion(ctx context.Context, repo *repository.Repository, s
 	finder.Create, finder.Progress = t.Create, progress.Discard{}
 	defer finder.Close()
 	history, _ := deletion.Find(ctx, finder, repo, h.Line.Line, nil) // it is valid also with an error
+
+	// An earlier count would lack the keys that were written and captured while the stores were read.
+	keys, err := countKeys()
+	if err != nil {
+		return nil, ErrUndecided
+	}
+
 	facts := diagnosis.Facts{Cluster: t.Name, Members: []diagnosis.Member{{Answer: diagnosis.Serves}},
 		Kubernetes: t.Kubernetes}
 	facts.Deletion, facts.Missing = history.CompareRunning(keys)
