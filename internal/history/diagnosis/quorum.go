@@ -256,7 +256,8 @@ func (c *cluster) describeUnread(unread []string) Cause {
 
 // offerStartByHand returns the start of the stopped members, for a person who sees the disks that requorum cannot.
 func (c *cluster) offerStartByHand() []advice.Choice {
-	if !slices.ContainsFunc(c.Members, func(m Member) bool { return m.Answer == Closed }) {
+	mayStillRun := func(m Member) bool { return m.Answer != Closed }
+	if len(c.Members) == 0 || slices.ContainsFunc(c.Members, mayStillRun) {
 		return nil
 	}
 
