@@ -68,7 +68,7 @@ func TestDataDirOfOneMember(t *testing.T) {
 
 			u.run("restore", "--data-dir", "data").Exits(t, command.ExitRefused, "etcd still answers")
 			s.lose()
-			u.run("repair").Exits(t, command.ExitError, "still have their data", "restore prod --data-dir DIR")
+			u.run("repair").Exits(t, command.ExitError, "restore prod --data-dir DIR", "not seen")
 			u.run("restore").Exits(t, command.ExitUsage, "restore prod --data-dir DIR")
 			restored := u.run("restore", "--data-dir", "data").Exits(t, command.ExitOK, "disks were not seen")
 			u.run("restore", "--data-dir", "data").Exits(t, command.ExitRefused, "is not empty")

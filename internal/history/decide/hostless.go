@@ -19,8 +19,8 @@ func OfferDataDir(restore advice.Choice) advice.Choice {
 // OfferInit returns the choice to give a configuration without members a way to the hosts.
 func OfferInit(cluster string) advice.Choice {
 	return advice.Run("init", cluster).
-		OnlyIf("some members still have their data").
-		After("start no member yet; log in as root on the machine of one of them").
+		OnlyIf("a member still has its data").
+		After("start no member yet; log in as root on the machine of that member").
 		Noting("adds the members to the configuration")
 }
 

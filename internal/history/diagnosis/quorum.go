@@ -203,7 +203,7 @@ func (c *cluster) describeAnswers() Cause {
 	cause := Cause{Kind: Unknown, What: "quorum lost: " + strings.Join(found, "; "), Otherwise: c.readDisks()}
 	switch {
 	case c.Hosts.Access == NoMembers && c.Hosts.Distribution == "":
-		cause.Otherwise = slices.Concat(c.offerStartByHand(), c.offerWithoutHosts(), cause.Otherwise)
+		cause.Otherwise = append(c.offerWithoutHosts(), cause.Otherwise...)
 	case c.Hosts.Access == HostsFail:
 		cause.Otherwise = append(cause.Otherwise, c.offerWithoutHosts()...)
 	}
@@ -252,17 +252,6 @@ func (c *cluster) describeUnread(unread []string) Cause {
 		}
 	}
 	return found
-}
-
-// offerStartByHand returns the start of the stopped members, for a person who sees the disks that requorum cannot.
-func (c *cluster) offerStartByHand() []advice.Choice {
-	mayStillRun := func(m Member) bool { return m.Answer != Closed }
-	if len(c.Members) == 0 || slices.ContainsFunc(c.Members, mayStillRun) {
-		return nil
-	}
-
-	return []advice.Choice{c.run("check").After("start etcd on all of them").
-		OnlyIf("all members still have their data (and, with Patroni, its last primary runs)")}
 }
 
 // offerWithoutHosts returns the restore that needs no host, unless a disk that was read has data. That disk may be
