@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/restore"
@@ -28,97 +27,99 @@ func (p *memberDirs) keptDirs() (unit, wal string, err error) {
 	return unit, filepath.Join(unit, rel), err
 }
 
-// inspectLog reads the end of the member's raft log: in the dirs that the run has kept, if one was named, else in the
-// present ones.
-func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest, s *restore.State) error {
+// inspectLog adds to s what the member's database and raft log contain. If the named run has kept the old dirs, it
+// reads those, and otherwise the present ones. s.Log stays nil if there is no old member to read.
+func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest, s *restore.State) (err error) {
+	// The dirs that a run has installed are never read in the place of the old ones.
+	isKept := p.run != "" && s.Before != ""
+	isInPlace := p.run == "" || s.Place == restore.PlaceOld
+	if !isKept && !isInPlace {
+		return nil
+	}
+
 	unit, wal := p.unitDir(), p.wal
-	switch {
-	case p.run == "":
-	case s.Before != "":
-		var err error
-		if unit, wal, err = p.keptDirs(); err != nil {
+	if isKept {
+		unit, wal, err = p.keptDirs()
+		if err != nil {
 			return fmt.Errorf("%s: %w", p.member.Name, err)
 		}
 		s.Unsavable = p.findUnreadFile(filepath.Dir(filepath.Dir(p.dbPath(unit))), wal)
-	case s.Place != restore.PlaceOld:
-		return nil // no member
 	}
-	info, err := os.Stat(p.dbPath(unit))
-	l := &restore.RaftLog{Written: lastWrite(wal).UTC()}
-	var at *dbfile.Position
-	var dbErr error
-	switch {
-	case isMissing(err) && !mayHaveChanges(ctx, wal), p.hasNeverJoined(unit, wal):
+
+	if p.hasNoData(ctx, unit, wal) {
 		return nil
-	case isMissing(err):
-		l.DBMissing, l.DBDamage = true, "the file is missing"
-		if s.Before != "" {
-			s.Unsavable = "a raft log whose database is missing"
-		}
-	case err != nil:
-		return fmt.Errorf("%s: %w", p.member.Name, err)
-	default:
-		l.DBBytes = info.Size()
-		if err := p.checkDB(unit); err != nil {
-			l.Problem, l.DBDamage, s.Log = err.Error(), err.Error(), l
-			return nil
-		}
-		at, dbErr = readPosition(p.dbPath(unit))
-		if dbErr == nil && at != nil {
-			addPosition(l, *at)
-		}
-		crashes := s.Exits >= restore.EndsAgain
-		if dbErr != nil || at != nil && (req.Hash || crashes) { // the check tells damage from other errors
-			hashDB(ctx, p.dbPath(unit), l)
-		}
 	}
-	var log dbfile.Log
-	logErr := p.checkLog(unit, wal)
-	if logErr == nil {
-		log, logErr = dbfile.ReadLog(ctx, wal)
+
+	// A damaged database can be the reason why etcd keeps crashing, and only the hash reads all of its pages.
+	req.Hash = req.Hash || s.Exits >= restore.EndsAgain
+	facts, err := p.gatherDisk(ctx, unit, wal, req)
+	if err != nil {
+		return err
 	}
-	if logErr == nil && req.Entry > 0 {
-		s.EntrySum, logErr = dbfile.SumEntry(ctx, wal, req.Entry)
+
+	verdict := judgeDisk(facts)
+	s.Log, s.EntrySum = describeDisk(facts, verdict), facts.entrySum
+	if isKept && verdict.db == dbMissing {
+		s.Unsavable = "a raft log whose database is missing"
 	}
-	switch {
-	case ctx.Err() != nil:
-		return context.Cause(ctx)
-	case logErr == nil:
-		l.ClusterID, l.Term, l.Index, l.Commit, l.Damage = cluster.HexID(log.ClusterID), log.Term, log.Index,
-			log.Commit, log.Damage
-		l.Change, l.ChangeSum, l.Settled, l.SettledSum = log.Change, log.ChangeSum, log.Settled, log.SettledSum
-		l.OpenTerm, l.Since = log.OpenTerm, log.Since
-		if l.DBDamage != "" && l.Version == "" {
-			addVersion(l, log.ClusterVersion)
-		}
-		if at != nil && at.IsRestoredAfter(log) {
-			l.Damage = "it is from before the database was restored: was wal_dir not configured then?"
-		} else if at != nil && at.Index > log.Index && l.Damage == "" {
-			l.Damage = fmt.Sprintf("it ends at index %d, and the database has %d: is wal_dir right?", log.Index, at.Index)
-		}
-	default:
-		l.Problem = logErr.Error()
-		if at != nil {
-			l.Term, l.Index = at.Term, at.Index
-		}
-	}
-	if dbErr != nil && l.DBDamage == "" { // a damaged database says nothing about the log
-		l.Problem = errors.Join(dbErr, logErr).Error()
-	}
-	s.Log = l
 	return nil
 }
 
-// addPosition adds what a database has applied of the log.
-func addPosition(l *restore.RaftLog, at dbfile.Position) {
-	l.DBIndex, l.DBRevision, l.DBAuth, l.DBAccess = at.Index, at.Revision, at.AuthHash, at.AccessHash
-	addVersion(l, at.ClusterVersion)
+// hasNoData reports whether neither the database nor the log can contain anything that a client has written.
+func (p *memberDirs) hasNoData(ctx context.Context, unit, wal string) bool {
+	_, err := os.Stat(p.dbPath(unit))
+	if isMissing(err) {
+		return !mayHaveChanges(ctx, wal)
+	}
+	return p.hasNeverJoined(unit, wal)
 }
 
-func addVersion(l *restore.RaftLog, clusterVersion string) {
-	if clusterVersion != "3.0.0" { // etcd has this until every member has reported its version
-		l.Version = clusterVersion
+// gatherDisk reads the database, and then the raft log. A file that cannot be read is a fact, and no error.
+func (p *memberDirs) gatherDisk(ctx context.Context, unit, wal string, req restore.InspectRequest) (diskFacts, error) {
+	written := lastWrite(wal).UTC()
+	db, err := p.gatherDB(ctx, unit, req)
+	if err != nil {
+		return diskFacts{}, fmt.Errorf("%s: %w", p.member.Name, err)
 	}
+
+	f := diskFacts{db: db, written: written}
+	if db.openErr != nil {
+		return f, nil
+	}
+
+	f.logErr = p.checkLog(unit, wal)
+	if f.logErr == nil {
+		f.log, f.logErr = dbfile.ReadLog(ctx, wal)
+	}
+	if f.logErr == nil && req.Entry > 0 {
+		f.entrySum, f.logErr = dbfile.SumEntry(ctx, wal, req.Entry)
+	}
+	return f, context.Cause(ctx)
+}
+
+// gatherDB reads the database. It returns an error only if it is unknown whether the file exists.
+func (p *memberDirs) gatherDB(ctx context.Context, unit string, req restore.InspectRequest) (dbFacts, error) {
+	path := p.dbPath(unit)
+	info, err := os.Stat(path)
+	if isMissing(err) {
+		return dbFacts{isMissing: true}, nil
+	}
+	if err != nil {
+		return dbFacts{}, err
+	}
+
+	db := dbFacts{bytes: info.Size(), openErr: p.checkDB(unit)}
+	if db.openErr != nil {
+		return db, nil
+	}
+	db.position, db.readErr = readPosition(path)
+
+	// A scan is slow. It runs on request, unless etcd has the file open, and to tell damage from other read errors.
+	isRequested := req.Hash && db.position != nil
+	if isRequested || db.readErr != nil {
+		db.scan = scanDB(ctx, path)
+	}
+	return db, nil
 }
 
 // hasNeverJoined reports whether etcd has left only a blank database, which is no damaged member.
@@ -165,19 +166,24 @@ func mayHaveChanges(ctx context.Context, wal string) bool {
 	return log.Change > 0 || log.Damage != "" || err != nil && !isMissing(err)
 }
 
-// hashDB adds the hash of a database, or its damage. It adds nothing if the check cannot be made.
-func hashDB(ctx context.Context, path string, l *restore.RaftLog) {
+// scanDB checks every page of a database. It returns the zero value if the check cannot be made.
+func scanDB(ctx context.Context, path string) dbScan {
 	f, err := os.Open(path)
 	if err != nil {
-		return
+		return dbScan{}
 	}
 	defer f.Close()
+
 	r, err := dbfile.CheckInChild(ctx, f, dbfile.CheckOptions{Unhashed: true})
-	if damage, ok := errors.AsType[*dbfile.CheckError](err); ok && damage.Stage != dbfile.StageOpen {
-		l.DBDamage = damage.Error()
-	} else if err == nil {
-		l.DBHash, l.DBCompacted = fmt.Sprintf("%08x", r.HashKV.Hash), r.CompactRevision
+	if err == nil {
+		return dbScan{hash: fmt.Sprintf("%08x", r.HashKV.Hash), compacted: r.CompactRevision}
 	}
+
+	damage, isChecked := errors.AsType[*dbfile.CheckError](err)
+	if isChecked && damage.Stage != dbfile.StageOpen {
+		return dbScan{damage: damage}
+	}
+	return dbScan{}
 }
 
 // readPosition returns the position of a database in the raft log, or nil if a process has it open.
