@@ -30,6 +30,15 @@ type TLS struct {
 // ErrExpired means that a configured certificate has expired.
 var ErrExpired = errors.New("expired")
 
+// An ExpiredError names the file of a configured certificate that has expired. It wraps [ErrExpired].
+type ExpiredError struct {
+	File File
+	What string // the message without its advice
+}
+
+func (e *ExpiredError) Error() string { return e.What + ": renew it" }
+func (e *ExpiredError) Unwrap() error { return ErrExpired }
+
 // Credentials returns user name and password; both empty when the server is used without.
 func (a Access) Credentials() (username string, password Secret, err error) {
 	password, err = SecretOr(a.Password, a.PasswordFile)
@@ -96,7 +105,7 @@ func ReadCA(file File, now time.Time) (*x509.CertPool, error) {
 	case expired+valid == 0:
 		return nil, fmt.Errorf("CA %s holds no certificate: expected -----BEGIN CERTIFICATE-----", file)
 	case valid == 0:
-		return nil, fmt.Errorf("CA %s %w on %s: renew it", file, ErrExpired, last.UTC().Format(time.RFC3339))
+		return nil, &ExpiredError{File: file, What: fmt.Sprintf("CA %s expired on %s", file, last.UTC().Format(time.RFC3339))}
 	}
 	return pool, nil
 }
@@ -125,8 +134,8 @@ func (t TLS) KeyPair(now time.Time) (*tls.Certificate, error) {
 	case leaf == nil:
 		return nil, fmt.Errorf("client certificate %s: %w", t.Cert, errors.New("it cannot be read"))
 	case now.After(leaf.NotAfter):
-		return nil, fmt.Errorf("client certificate %s (%s) %w on %s: renew it",
-			t.Cert, leaf.Subject, ErrExpired, leaf.NotAfter.UTC().Format(time.RFC3339))
+		return nil, &ExpiredError{File: t.Cert, What: fmt.Sprintf("client certificate %s (%s) expired on %s",
+			t.Cert, leaf.Subject, leaf.NotAfter.UTC().Format(time.RFC3339))}
 	case now.Before(leaf.NotBefore):
 		return nil, fmt.Errorf("client certificate %s (%s) is valid only from %s on: check this machine's clock",
 			t.Cert, leaf.Subject, leaf.NotBefore.UTC().Format(time.RFC3339))
