@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -68,8 +69,8 @@ func (r *backupRun) chooseMembers(ctx context.Context) (*clusterState, error) {
 	}
 	if d := r.Client.CompareData(ctx, all); d.What != "" {
 		usable = d.Agreeing(usable)
-		r.alert(fmt.Sprintf("members have different data, and %s is backed up: %s; for the repair: requorum check %s",
-			usable[0].Label(), d.What, r.Cluster))
+		r.alert(fmt.Sprintf("members have different data, and %s is backed up: %s; for the repair: %s",
+			usable[0].Label(), d.What, advice.Mention(ctx, "check", r.Cluster)))
 	}
 	for _, a := range usable[0].Alarms { // every member has the same list
 		r.warn("the cluster has a %s alarm about member %016x", a.Type, a.MemberID)

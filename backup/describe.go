@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/history/deletion"
 	"github.com/requorum/requorum/internal/history/holdings"
 	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
@@ -176,11 +177,11 @@ func (r *backupRun) gapSince(last catalog.Snapshot, source *clusterState, snaps 
 }
 
 // compareKeys alerts if the cluster has lost more than half of its keys since the last backup, which can be nil.
-func (r *backupRun) compareKeys(last *catalog.Manifest, keys int64) {
+func (r *backupRun) compareKeys(ctx context.Context, last *catalog.Manifest, keys int64) {
 	if last != nil && keys < last.Keys/2 {
 		r.alert(fmt.Sprintf("the cluster has %d keys, fewer than half of the %d in the last backup, %s of %s: "+
-			"if that was not intended, protect that backup: requorum keep %s %[3]s",
-			keys, last.Keys, last.ID, last.Time.Format(time.RFC3339), r.Cluster))
+			"if that was not intended, protect that backup: %s",
+			keys, last.Keys, last.ID, last.Time.Format(time.RFC3339), advice.Mention(ctx, "keep", r.Cluster, last.ID)))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -33,7 +34,7 @@ func (r *backupRun) compareClusters(ctx context.Context, s *clusterState) (alert
 		if s.newLine {
 			s.line.Elsewhere = true
 			alert += fmt.Sprintf(" Until somebody confirms line %s, its backups are restored only by name. "+
-				"To confirm it: requorum lines accept %s %[1]s", s.line.Line, r.Cluster)
+				"To confirm it: %s", s.line.Line, advice.Mention(ctx, "lines accept", r.Cluster, s.line.Line))
 		}
 		alerts = append(alerts, alert)
 	}
@@ -57,8 +58,8 @@ func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []c
 		if missing := r.describeMissing(ctx, s.revision); missing != "" {
 			s.line.Empty = true
 			return append(alerts, fmt.Sprintf("%s, so the cluster may have gone back, and the new backup does not become "+
-				"the latest: put that backup back, or restore it; or, to keep what runs now: requorum lines accept %s %s",
-				missing, r.Cluster, s.line.Line))
+				"the latest: put that backup back, or restore it; or, to keep what runs now: %s",
+				missing, advice.Mention(ctx, "lines accept", r.Cluster, s.line.Line)))
 		}
 	}
 	if !s.newLine && !h.Recorded || h.WentBack == "" || !h.Line.Empty {
@@ -129,7 +130,7 @@ func (o ExpireOptions) refuseForeign(ctx context.Context, lines []catalog.Line) 
 		if o.ClusterID != nil {
 			id = o.ClusterID(ctx)
 		}
-		return refuseUnconfirmed(o.Repository, lines, id)
+		return refuseUnconfirmed(ctx, o.Repository, lines, id)
 	}
 	if o.OtherCluster != nil {
 		if why := o.OtherCluster(ctx); why != "" {
@@ -141,7 +142,7 @@ func (o ExpireOptions) refuseForeign(ctx context.Context, lines []catalog.Line) 
 
 // refuseUnconfirmed returns an error if the lines show that two clusters share the repository's name, unless clusterID,
 // of the configured one, belongs to a confirmed line. An empty clusterID is unknown.
-func refuseUnconfirmed(repo *repository.Repository, lines []catalog.Line, clusterID string) error {
+func refuseUnconfirmed(ctx context.Context, repo *repository.Repository, lines []catalog.Line, clusterID string) error {
 	var unconfirmed *catalog.Line
 	confirmed, known := false, false
 	for i, l := range lines {
@@ -161,12 +162,14 @@ func refuseUnconfirmed(repo *repository.Repository, lines []catalog.Line, cluste
 	case clusterID == "":
 		return fmt.Errorf("%w: two clusters are backed up as %s, and it is unknown which of them this "+
 			"configuration is for, since no member answers; correct the configuration of one, or confirm the "+
-			"newer history: requorum lines accept %[2]s %s", ErrForeign, repo.Cluster(), unconfirmed.Line)
+			"newer history: %s", ErrForeign, repo.Cluster(),
+			advice.Mention(ctx, "lines accept", repo.Cluster(), unconfirmed.Line))
 	case !known:
 		return fmt.Errorf("%w: cluster id %s has no backup as %s yet, and two others do; if this is the right "+
-			"configuration, take one first: requorum backup %[3]s", ErrForeign, clusterID, repo.Cluster())
+			"configuration, take one first: %s", ErrForeign, clusterID, repo.Cluster(),
+			advice.Mention(ctx, "backup", repo.Cluster()))
 	}
 	return fmt.Errorf("%w: the members of this configuration are another cluster (id %s) than the one that was backed "+
-		"up as %s before; give it a name or a path of its own, or confirm its history: requorum lines accept %[3]s %s",
-		ErrForeign, clusterID, repo.Cluster(), unconfirmed.Line)
+		"up as %s before; give it a name or a path of its own, or confirm its history: %s",
+		ErrForeign, clusterID, repo.Cluster(), advice.Mention(ctx, "lines accept", repo.Cluster(), unconfirmed.Line))
 }

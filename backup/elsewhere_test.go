@@ -36,7 +36,7 @@ func TestRefuseForeign(t *testing.T) {
 		{"a third one", both, "cccccccccccccccc", true},
 		{"staging, confirmed", []catalog.Line{both[0], line(staging, true, true)}, staging, false},
 	} {
-		if err := refuseUnconfirmed(repo, tc.lines, tc.cluster); errors.Is(err, ErrForeign) != tc.refused {
+		if err := refuseUnconfirmed(t.Context(), repo, tc.lines, tc.cluster); errors.Is(err, ErrForeign) != tc.refused {
 			t.Errorf("%s: %v, refused should be %v", tc.name, err, tc.refused)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -300,7 +301,7 @@ func (r *expireRun) refuseUnusual(ctx context.Context, own []catalog.Snapshot) (
 		}
 		for _, store := range holdings.Of(r.Repository.Stores(), r.snaps, nil).Emptied() {
 			r.out.Unusual = append(r.out.Unusual, fmt.Sprintf("store %s is empty, so the others may have the last copies: "+
-				"mount it, or fill it with: requorum copy %s --to %[1]s", store, r.Repository.Cluster()))
+				"mount it, or fill it with: %s", store, advice.Mention(ctx, "copy", r.Repository.Cluster(), "--to", store)))
 		}
 	}
 	loss, err := findUnmarkedLoss(ctx, r.Repository, r.out.Verdicts, own, r.marks)
@@ -308,7 +309,7 @@ func (r *expireRun) refuseUnusual(ctx context.Context, own []catalog.Snapshot) (
 		return err
 	}
 	if loss != nil {
-		r.out.Unusual = append(r.out.Unusual, loss.finding(r.Repository.Cluster()))
+		r.out.Unusual = append(r.out.Unusual, loss.finding(ctx, r.Repository.Cluster()))
 	}
 	if len(r.out.Unusual) == 0 && !r.dryRun {
 		r.out.Unusual = r.findUnmarkable(ctx)

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -20,10 +21,10 @@ type keyLoss struct {
 	keys int64
 }
 
-func (l *keyLoss) finding(cluster string) string {
+func (l *keyLoss) finding(ctx context.Context, cluster string) string {
 	return fmt.Sprintf("more than half of the keys were lost after backup %s, which has %d and would be given up: "+
-		"requorum keep %s %[1]s protects it, requorum keep --release %[3]s %[1]s confirms the loss",
-		l.last.ID, l.keys, cluster)
+		"%s protects it, %s confirms the loss", l.last.ID, l.keys,
+		advice.Mention(ctx, "keep", cluster, l.last.ID), advice.Mention(ctx, "keep", "--release", cluster, l.last.ID))
 }
 
 // findLoss returns the last backup before a large loss of keys if givenUp reports that it is about to be given up, and
@@ -109,9 +110,8 @@ func findUnmarkedLoss(ctx context.Context, repo *repository.Repository, verdicts
 // keepLast keeps the last backup before the loss, and protects it unless this is a dry run.
 func (l *keyLoss) keepLast(ctx context.Context, repo *repository.Repository, verdicts []Verdict, dryRun bool,
 	log *slog.Logger) {
-	why := fmt.Sprintf("last backup before a loss of keys: it has %d; if the loss is right: requorum keep "+
-		"--release %s %s",
-		l.keys, repo.Cluster(), l.last.ID)
+	why := fmt.Sprintf("last backup before a loss of keys: it has %d; if the loss is right: %s",
+		l.keys, advice.Mention(ctx, "keep", "--release", repo.Cluster(), l.last.ID))
 	for i := range verdicts {
 		if v := &verdicts[i]; v.Snapshot.ID == l.last.ID {
 			v.Keep, v.Reasons = true, []string{why}

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -81,9 +81,9 @@ func (r *backupRun) startStage(stage string, total int64) (done func(detail stri
 }
 
 func (r *backupRun) warn(format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
-	r.addWarning(text)
-	r.Log.Warn(text)
+	note := failure.Notef(format, args...)
+	r.addWarning(note.Text)
+	r.Log.Warn(note.Text, note.Attr())
 }
 
 func (r *backupRun) alert(text string) {

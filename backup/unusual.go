@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -55,15 +56,15 @@ func findUnusual(ctx context.Context, repo *repository.Repository, policy catalo
 			!slices.Contains(future, s.ID) {
 			future = append(future, s.ID)
 			add("backup %s has a date in the future, %s: correct the clock, "+
-				"or take the backup out of the retention with: requorum keep %s %[1]s",
-				s.ID, s.Time.Format(time.RFC3339), repo.Cluster())
+				"or take the backup out of the retention with: %s",
+				s.ID, s.Time.Format(time.RFC3339), advice.Mention(ctx, "keep", repo.Cluster(), s.ID))
 		}
 	}
 	for _, store := range repo.Stores() {
 		in := countBackups(verdicts, store, marks)
 		if in.failed > fewFailures && in.failed*2 > in.all {
 			add("most backups in store %s failed their verification: the machine that verified them may be at fault; "+
-				"requorum verify %s --all tries again", store, repo.Cluster())
+				"%s tries again", store, advice.Mention(ctx, "verify", repo.Cluster(), "--all"))
 		}
 		if in.leaving <= fewBackups || in.leaving*2 <= in.leaving+in.kept {
 			continue

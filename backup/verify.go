@@ -16,6 +16,8 @@ import (
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/store/failure"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -121,8 +123,9 @@ type verifyRun struct {
 }
 
 func (r *verifyRun) warn(err error) {
-	r.result.Warnings = append(r.result.Warnings, err.Error())
-	r.Log.Warn(err.Error(), "backup", r.snap.ID)
+	note := failure.Notef("%v", err)
+	r.result.Warnings = append(r.result.Warnings, note.Text)
+	r.Log.Warn(note.Text, note.Attr(), "backup", r.snap.ID)
 }
 
 // addCheck adds a check to the result, and returns its error.
@@ -197,7 +200,8 @@ func (r *verifyRun) verifyChanges(ctx context.Context) error {
 	switch err := errors.Join(proof.Damage, proof.Unknown); {
 	case proof.Damage != nil:
 		return fmt.Errorf("%w: backup %s is intact, but captured changes are not: %w; if no backup was taken "+
-			"after them: requorum backup %s", ErrVerify, r.snap.ID, r.addCheck(name, "", err), r.Repository.Cluster())
+			"after them: %s", ErrVerify, r.snap.ID, r.addCheck(name, "", err),
+			advice.Mention(ctx, "backup", r.Repository.Cluster()))
 	case err != nil:
 		return fmt.Errorf("verify the captured changes of %s: %w", r.snap.ID, r.addCheck(name, "", err))
 	}

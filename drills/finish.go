@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -110,7 +111,7 @@ func (c *Common) finish(ctx context.Context, r *Report, snap catalog.Snapshot, e
 	}
 	r.OK = r.Outcome == Proven
 	if err != nil {
-		r.Failure = c.failure(err)
+		r.Failure = c.failure(ctx, err)
 		if len(r.Objectives) == 0 {
 			// only for the measured values, because the drill failed for another reason
 			_, _ = checkObjectives(r, Asked{})
@@ -200,7 +201,7 @@ func (c *Common) files(r *Report) (map[string][]byte, error) {
 }
 
 // failure describes an error: the step, what it expected, what it found, and what to try.
-func (c *Common) failure(err error) *Failure {
+func (c *Common) failure(ctx context.Context, err error) *Failure {
 	f := &Failure{Step: "drill", Found: err.Error(), Code: c.Code(err)}
 	var at *stepError
 	if errors.As(err, &at) {
@@ -216,9 +217,9 @@ func (c *Common) failure(err error) *Failure {
 	}
 	if f.Try == "" {
 		f.Try = map[string]string{
-			"source": "requorum list " + c.Cluster,
-			"fetch":  "requorum verify " + c.Cluster + ", and look at the other stores' copies",
-			"check":  "requorum verify " + c.Cluster + "; take another backup",
+			"source": advice.Mention(ctx, "list", c.Cluster),
+			"fetch":  advice.Mention(ctx, "verify", c.Cluster) + ", and look at the other stores' copies",
+			"check":  advice.Mention(ctx, "verify", c.Cluster) + "; take another backup",
 			"agents": "look at the checks of each agent in this report",
 		}[f.Step]
 	}

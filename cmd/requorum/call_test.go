@@ -49,15 +49,27 @@ func TestSuggestionsInheritFlags(t *testing.T) {
 	a.Flags = cmd.Flags()
 	a.UseFlags("c")
 
-	for text, want := range map[string]string{
-		"requorum log c shows it":   "requorum log --store bk --identity-file id c shows it",
-		"requorum lines accept c l": "requorum lines accept --store bk --key k.pem --user me c l",
-		"requorum config check":     "requorum check c --store bk --identity-file id --key k.pem --user me",
-
-		"requorum runs c, or requorum list c --store bk": "requorum runs --store bk c, or requorum list c --store bk",
+	for got, want := range map[string]string{
+		a.Mention("log", "c"):               "requorum log c --store bk --identity-file id",
+		a.Mention("lines accept", "c", "l"): "requorum lines accept c l --store bk --key k.pem --user me",
+		a.Mention("config check"):           "requorum check c --store bk --identity-file id --key k.pem --user me",
 	} {
-		if got := a.CompleteCommands(text); got != want {
+		if got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+// Only a command gets the configuration of the call. A key that looks like a command stays as it is.
+func TestOnlyCommandsGetTheConfiguration(t *testing.T) {
+	var out strings.Builder
+	a := cli.New(nil, cli.Streams{Err: &out})
+	a.ConfigFile = "my.yaml"
+	ctx := advice.WithCall(t.Context(), a.Complete)
+
+	a.PrintNote("key %q: %s", "requorum backup", advice.Mention(ctx, "defrag", "--compact"))
+
+	if want := "key \"requorum backup\": requorum -c my.yaml defrag --compact\n"; out.String() != want {
+		t.Errorf("got %q, want %q", &out, want)
 	}
 }

@@ -80,7 +80,7 @@ func (r *Repository) Drills(ctx context.Context) ([]StoredDrill, error) {
 		return strings.Compare(a.Key(catalog.DrillJSON), b.Key(catalog.DrillJSON))
 	})
 	if err != nil {
-		return all, fmt.Errorf("drills of %s: %w", r.cluster, err)
+		return all, r.listingError("drills", err)
 	}
 	return all, nil
 }

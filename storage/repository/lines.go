@@ -65,7 +65,7 @@ func (r *Repository) Lines(ctx context.Context) ([]catalog.Line, error) {
 		return errors.Join(bad...)
 	})
 	if err != nil {
-		err = fmt.Errorf("lines of %s: %w", r.cluster, err)
+		err = r.listingError("lines", err)
 	}
 	all := map[string]catalog.Line{}
 	for _, lines := range found {

@@ -34,7 +34,7 @@ func (r *Repository) Snapshots(ctx context.Context) ([]catalog.Snapshot, error) 
 		return err
 	})
 	if err != nil {
-		err = fmt.Errorf("listing backups of %s: %w", r.cluster, err)
+		err = r.listingError("listing backups", err)
 	}
 	merged := catalog.Merge(func(yield func(string, []catalog.Snapshot) bool) {
 		for i, s := range r.stores {

@@ -28,7 +28,7 @@ func (r *Repository) Marks(ctx context.Context) (catalog.Marks, error) {
 		}
 	}
 	if err != nil {
-		return all, fmt.Errorf("marks of %s: %w", r.cluster, err)
+		return all, r.listingError("marks", err)
 	}
 	return all, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/internal/store/paging"
 	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -80,7 +81,7 @@ func (r *Repository) Recorded(ctx context.Context, since time.Time) ([]catalog.R
 		}
 	}
 	if err != nil {
-		return runs, fmt.Errorf("records of %s: %w", r.cluster, err)
+		return runs, r.listingError("records", err)
 	}
 	return runs, nil
 }
@@ -146,9 +147,8 @@ func (r *Repository) refuseHeld(ctx context.Context) error {
 		return nil
 	})
 	if i := slices.IndexFunc(holds, func(s string) bool { return s != "" }); i >= 0 {
-		return fmt.Errorf("%w: %s; finish it with requorum restore %[3]s --resume or undo it with requorum "+
-			"rollback %[3]s",
-			ErrHeld, holds[i], r.cluster)
+		return fmt.Errorf("%w: %s; finish it with %s or undo it with %s", ErrHeld, holds[i],
+			advice.Mention(ctx, "restore", r.cluster, "--resume"), advice.Mention(ctx, "rollback", r.cluster))
 	}
 	if err != nil {
 		return fmt.Errorf("looking for holds: %w", err)
@@ -206,7 +206,7 @@ func readAll[T any](ctx context.Context, r *Repository, what, prefix, after stri
 		}
 	}
 	if err := errors.Join(errList, errors.Join(errs...)); err != nil {
-		return good, fmt.Errorf("%s of %s: %w", what, r.cluster, err)
+		return good, r.listingError(what, err)
 	}
 	return good, nil
 }

@@ -19,6 +19,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
@@ -189,6 +190,11 @@ func StoreErrors(err error) []*StoreError {
 		return all
 	}
 	return nil
+}
+
+// listingError adds to the errors of the stores what was listed.
+func (r *Repository) listingError(what string, err error) error {
+	return &failure.Listing{Subject: what + " of " + r.cluster, Err: err}
 }
 
 // selectStores returns the named stores in the order of the configuration, or all stores if names is empty.

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/setting"
 )
 
@@ -115,7 +116,7 @@ func (c *Client) explain(
 	}
 	d := diagnoseRejection(cause, op, user, c.options.Password)
 	if d == nil {
-		d = diagnoseResponse(cause, authenticating)
+		d = diagnoseResponse(ctx, cause, authenticating)
 	}
 	if d == nil {
 		d = e.diagnoseConnection(ctx, err, limit, authenticating)
@@ -175,7 +176,7 @@ var quorumErrors = []error{rpctypes.ErrNoLeader, rpctypes.ErrTimeout, rpctypes.E
 	rpctypes.ErrUnhealthy}
 
 // diagnoseResponse returns why a member that responds cannot execute a request, or nil for another error.
-func diagnoseResponse(cause error, authenticating bool) *diagnosis {
+func diagnoseResponse(ctx context.Context, cause error, authenticating bool) *diagnosis {
 	switch {
 	case rpctypes.ErrorDesc(cause) == rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner):
 		return &diagnosis{what: "this member is a learner, which rejects most requests", sentinels: []error{errLearner}}
@@ -189,7 +190,7 @@ func diagnoseResponse(cause error, authenticating bool) *diagnosis {
 			sentinels: []error{ErrTooLarge}}
 	case errors.Is(cause, rpctypes.ErrNoSpace):
 		return &diagnosis{what: "the database has reached its quota (NOSPACE)",
-			advice: "free space with requorum defrag --compact"}
+			advice: "free space with " + advice.Mention(ctx, "defrag", "--compact")}
 	case slices.ContainsFunc(quorumErrors, func(target error) bool { return errors.Is(cause, target) }):
 		what := "the member has no quorum: "
 		if authenticating {

@@ -167,7 +167,7 @@ func (f *Finder) findChange(ctx context.Context, r Request) (c change, err error
 	}
 	return c, fmt.Errorf("%w: %s", catalog.ErrNothingToRestore, JoinNotes(fmt.Sprintf("there is no key %s in %s, nor "+
 		"a change of it since revision %d", key, oldest, max(1, oldest.compacted)), c.doubt,
-		"requorum log with --since searches earlier backups, for a revision to name with --at"))
+		advice.Mention(ctx, "log")+" with --since searches earlier backups, for a revision to name with --at"))
 }
 
 // findDeletion searches the unbroken captured changes up to a revision for the deletion of a key. It returns them and
@@ -197,7 +197,7 @@ func (f *Finder) newestSources(ctx context.Context) (sources []*Source, doubt st
 	live, liveErr := f.liveAfter(ctx, stored.Source)
 	switch {
 	case errors.Is(liveErr, errOtherHistory):
-		own := advice.After("take a backup, and confirm its line with requorum lines accept").
+		own := advice.After("take a backup, and confirm its line with " + advice.Mention(ctx, "lines accept")).
 			OnlyIf("the running cluster is meant")
 		if f.live.Kind != KindCluster {
 			own = advice.Repeat(f.live.flag()).OnlyIf("the history on the disk of " + f.live.ID + " is meant")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -135,7 +136,7 @@ func (f *Finder) backup(ctx context.Context, snap catalog.Snapshot) (*Source, er
 					return nil, fmt.Errorf("%w; the backup before it, with its changes, is --at %s", err, f.captured.Ref(earlier))
 				}
 			}
-			return nil, fmt.Errorf("%w; choose another backup with --at: requorum list shows them", err)
+			return nil, fmt.Errorf("%w; choose another backup with --at: %s shows them", err, advice.Mention(ctx, "list"))
 		} else if err != nil {
 			return nil, fmt.Errorf("read the manifest of backup %s: %w", snap.ID, err)
 		}

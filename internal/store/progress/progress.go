@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
@@ -19,9 +20,9 @@ import (
 // Reporter shows stages, of which several can run at once. It is safe for concurrent use. A nil Reporter shows nothing,
 // but its Aside still runs the function.
 type Reporter struct {
-	// Brief, if it is set before the first use, prepares the lines of Say. Finished stages then leave no line, and bars
+	// Brief, if it is set before the first use, shortens the lines of Say. Finished stages then leave no line, and bars
 	// have plain labels.
-	Brief func(text string) string
+	Brief func(failure.Note) string
 	// Bars, if it is changed before the first use, gets the bars in the place of w, which gets only lines then.
 	Bars io.Writer
 
@@ -110,7 +111,12 @@ func (r *Reporter) Say(format string, args ...any) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.printLine(fmt.Sprintf(format, args...))
+
+	note := failure.Notef(format, args...)
+	if r.Brief != nil {
+		note.Text = r.Brief(note)
+	}
+	r.printLine(note.Text)
 }
 
 // Write writes p above the bars at once, also during Aside. Outside of Aside, p must end with a newline.
@@ -178,7 +184,7 @@ func (r *Reporter) removeStage(name string) *stage {
 // printLine prints a line above the bars, or after Aside if it is running.
 func (r *Reporter) printLine(text string) {
 	if text = safetext.Line(text); r.Brief != nil {
-		text = r.Brief(text)
+		text = safetext.Wrap(text)
 	}
 	if r.aside {
 		r.delayed.WriteString(text + "\n")

@@ -98,13 +98,14 @@ func runCopy(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, nam
 	case dryRun && lack.Unknown != nil:
 		t.PrintNote("%v", lack.Unknown)
 	case len(missing) == 0 && lack.Unknown == nil:
-		fmt.Fprintf(env.Prose(env.Out), "%s lacks no good backup by its listing; requorum verify reads the copies\n", to)
+		fmt.Fprintf(env.Prose(env.Out), "%s lacks no good backup by its listing; %s reads the copies\n", to,
+			env.Mention("verify"))
 	case len(missing) > 0 && !dryRun:
 		fmt.Fprintf(env.Out, "copied to %s: %d of %s that it lacked\n", to, len(copied),
 			catalog.Count(len(missing), "good backup"))
 	}
 	if err != nil && len(copied) > 0 {
-		fmt.Fprintf(env.Prose(env.Err), "requorum: %v\n", err)
+		env.PrintError(err)
 		return cli.CodeError{Code: cli.ExitPartly}
 	}
 	return err

@@ -124,8 +124,8 @@ func showExpiry(t *wiring.Target, report expiry.Report) error {
 		return err
 	}
 	if len(marked) > 0 {
-		t.PrintNote("marked for deletion: %s; to keep one: requorum keep %s ID", catalog.Count(len(marked), "backup"),
-			t.Cluster.Name)
+		t.PrintNote("marked for deletion: %s; to keep one: %s", catalog.Count(len(marked), "backup"),
+			t.Mention("keep", t.Cluster.Name, "ID"))
 	}
 	for _, what := range report.Unusual {
 		t.PrintNote("unusual: %s", what)
@@ -198,7 +198,7 @@ func ExpireOptions(t *wiring.Target, repo *repository.Repository) backup.ExpireO
 func refuseUnusual(t *wiring.Target, err error) error {
 	return agents.Refusal{
 		What: err.Error(),
-		Risk: "backups that are needed may be deleted; requorum expire " + t.Cluster.Name + " --dry-run shows which",
+		Risk: "backups that are needed may be deleted; " + t.Mention("expire", t.Cluster.Name, "--dry-run") + " shows which",
 	}.Offering(advice.Repeat(advice.Switch("--accept-unusual")).Losing("the backups that --dry-run shows"))
 }
 

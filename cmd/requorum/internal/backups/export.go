@@ -136,6 +136,6 @@ func exportPrepared(ctx context.Context, t *wiring.Target, f exportFlags, repo *
 func warnOfSecondExport(t *wiring.Target, file string) {
 	t.PrintNote("All members need this one file, %s: each export has another revision.", file)
 	if t.Cluster.Distribution == "" {
-		t.PrintNote("To write data dirs without etcdutl: requorum restore %s --data-dir DIR", t.Cluster.Name)
+		t.PrintNote("To write data dirs without etcdutl: %s", t.Mention("restore", t.Cluster.Name, "--data-dir", "DIR"))
 	}
 }

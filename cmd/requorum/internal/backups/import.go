@@ -81,7 +81,6 @@ func protectImport(ctx context.Context, t *wiring.Target, repo *repository.Repos
 		t.PrintNote("%s", describeProtected(t, snap.ID))
 		return err
 	}
-	return fmt.Errorf("%w: the retention may delete the import, because it is not protected; try: requorum "+
-		"keep %s %s: %w",
-		backup.ErrPartial, t.Cluster.Name, snap.ID, err)
+	return fmt.Errorf("%w: the retention may delete the import, because it is not protected; try: %s: %w",
+		backup.ErrPartial, t.Mention("keep", t.Cluster.Name, snap.ID), err)
 }

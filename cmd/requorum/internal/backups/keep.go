@@ -94,15 +94,14 @@ func reportEmptyStores(ctx context.Context, t *wiring.Target) error {
 	snaps, err := repo.Marked(ctx) // storing has reported the stores that do not answer
 	if empty := holdings.Of(repo.Stores(), snaps, err).Emptied(); len(empty) > 0 {
 		return fmt.Errorf("%w: store %s is empty: if it is not mounted, repeat this when it is; if it is new: "+
-			"requorum copy %s --to %[2]s", backup.ErrPartial, empty[0], t.Cluster.Name)
+			"%s", backup.ErrPartial, empty[0], t.Mention("copy", t.Cluster.Name, "--to", empty[0]))
 	}
 	return nil
 }
 
 func describeProtected(t *wiring.Target, id string) string {
-	return fmt.Sprintf("backup %s is protected: no retention deletes it; to release it: requorum keep "+
-		"--release %s %[1]s",
-		id, t.Cluster.Name)
+	return fmt.Sprintf("backup %s is protected: no retention deletes it; to release it: %s",
+		id, t.Mention("keep", "--release", t.Cluster.Name, id))
 }
 
 // describeAction returns who did something, and when and where. It is stored as the reason of a mark.

@@ -98,7 +98,8 @@ func defineChange(env *wiring.Env, change func(check.Target, context.Context, st
 		}
 		result, err := change(t.CheckTarget(), cmd.Context(), args[1])
 		if errors.Is(err, check.ErrNoLine) {
-			return cli.Usage("cluster %s has no line %s: requorum lines %[1]s shows them", t.Cluster.Name, args[1])
+			return cli.Usage("cluster %s has no line %s: %s shows them", t.Cluster.Name, args[1],
+				t.Mention("lines", t.Cluster.Name))
 		}
 		if err == nil {
 			fmt.Fprintln(env.Out, result)

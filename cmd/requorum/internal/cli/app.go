@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
@@ -37,10 +38,11 @@ type App struct {
 	Output     string // table or json
 	Quiet      bool
 	Verbose    bool
-	Logger     *slog.Logger // of serve; nil: Log makes one
-	said       *sync.Map    // the warnings and causes that were printed; can be nil
-	Named      string       // the cluster that the command line names; can be empty
-	IsRemedy   bool         // repair runs this command, and says itself what is left to do
+	Logger     *slog.Logger     // of serve; nil: Log makes one
+	said       *sync.Map        // the warnings that were printed; can be nil
+	failures   *failure.Printed // can be nil
+	Named      string           // the cluster that the command line names; can be empty
+	IsRemedy   bool             // repair runs this command, and says itself what is left to do
 
 	// ListStored returns the clusters in the stores that the flags of a command name.
 	ListStored func(*cobra.Command) ([]string, error)
@@ -57,7 +59,8 @@ type App struct {
 func New(args []string, std Streams) *App {
 	std, session := joinSession(std)
 	std.Out, std.Err = &safetext.Writer{To: std.Out}, &safetext.Writer{To: std.Err}
-	return &App{Streams: std, call: call{Args: args, Began: Now()}, said: new(sync.Map), session: session}
+	return &App{Streams: std, call: call{Args: args, Began: Now()}, session: session,
+		said: new(sync.Map), failures: new(failure.Printed)}
 }
 
 // Attach gives the root command the global flags, and checks the command line before any command runs.
@@ -101,7 +104,8 @@ func (a *App) Log() *slog.Logger {
 	case a.Quiet:
 		level = slog.LevelError
 	}
-	return slog.New(plainLog{mu: new(sync.Mutex), w: a.Prose(a.Err), level: level, repeats: a.repeatsWarning})
+	return slog.New(plainLog{mu: new(sync.Mutex), w: a.Prose(a.Err), level: level, repeats: a.repeatsWarning,
+		shorten: a.Shorten})
 }
 
 // repeatsWarning reports whether a line of the log adds nothing to an earlier one.
@@ -140,7 +144,7 @@ func (a *App) NewReporter(to io.Writer) *progress.Reporter {
 	r := progress.New(safetext.Raw(to), columns(to))
 	r.Bars = withoutSession(safetext.Raw(to))
 	if !a.IsDetailed() {
-		r.Brief = a.finishText
+		r.Brief = a.Shorten
 	}
 	return r
 }

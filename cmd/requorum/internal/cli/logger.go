@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -9,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
@@ -20,6 +22,7 @@ type plainLog struct {
 	attrs []slog.Attr
 
 	repeats func(message, line string) bool // such a line is left out
+	shorten func(failure.Note) string
 }
 
 func (l plainLog) Enabled(_ context.Context, level slog.Level) bool { return level >= l.level }
@@ -36,10 +39,20 @@ func (l plainLog) Handle(_ context.Context, r slog.Record) error {
 	for _, a := range l.attrs {
 		more = append(more, a.String())
 	}
+
+	var quoted []error
 	r.Attrs(func(a slog.Attr) bool {
+		switch value := a.Value.Any().(type) {
+		case failure.Note:
+			quoted = append(quoted, value.Err)
+			return true
+		case error:
+			quoted = append(quoted, value)
+		}
 		more = append(more, a.String())
 		return true
 	})
+
 	text := word + ": " + r.Message
 	if len(more) > 0 {
 		text += " (" + strings.Join(more, ", ") + ")"
@@ -47,8 +60,10 @@ func (l plainLog) Handle(_ context.Context, r slog.Record) error {
 	if l.repeats(r.Message, text) {
 		return nil
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	text = l.shorten(failure.Note{Text: text, Err: errors.Join(quoted...)})
 	_, err := fmt.Fprintln(l.w, safetext.Line(text))
 	return err
 }

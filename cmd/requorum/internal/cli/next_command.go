@@ -122,13 +122,23 @@ func (a *App) Spell(c advice.Command) string {
 	if c.Repeats() {
 		return a.Repeat(c.Flags)
 	}
-	if c.Program == "" && a.ConfigFile != "" {
-		c.Program = strings.TrimSpace(a.CommandPrefix())
-	}
 	if len(c.Args) == 0 && !c.IsGlobal {
 		c.Args = a.meantCluster()
 	}
-	return a.WithSource(c).String()
+	return a.Complete(c).String()
+}
+
+// Complete gives a suggested command the -c of this call, or the flags that replace it. It is an [advice.Call].
+func (a *App) Complete(c advice.Command) advice.Command {
+	if c.Program == "" && a.ConfigFile != "" {
+		c.Program = strings.TrimSpace(a.CommandPrefix())
+	}
+	return a.WithSource(c)
+}
+
+// Mention returns a complete command for use in a sentence. words follow the verb.
+func (a *App) Mention(verb string, words ...string) string {
+	return advice.Call(a.Complete).Mention(verb, words...)
 }
 
 // meantCluster returns the cluster of this call, or else the only configured one, or nothing.

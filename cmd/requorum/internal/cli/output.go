@@ -12,14 +12,20 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // PrintNote writes a line for people.
 func (a *App) PrintNote(format string, args ...any) {
 	if !a.Quiet {
-		fmt.Fprintf(a.Prose(a.Err), format+"\n", args...)
+		fmt.Fprintln(a.Prose(a.Err), a.Shorten(failure.Notef(format, args...)))
 	}
+}
+
+// PrintError writes an error for people, also with --quiet.
+func (a *App) PrintError(err error) {
+	fmt.Fprintf(a.Prose(a.Err), "requorum: %s\n", a.describeError(err))
 }
 
 // PrintJSON writes v as one indented JSON document on stdout.
@@ -66,7 +72,7 @@ func (a *App) PrintResult(v any, err error) error {
 	if err == nil || errors.Is(err, ErrReported) {
 		return err
 	}
-	fmt.Fprintf(a.Prose(a.Err), "requorum: %s\n", a.describeError(err))
+	a.PrintError(err)
 	a.printOffer(err)
 	return CodeError{Code: ExitCode(err, 0)}
 }

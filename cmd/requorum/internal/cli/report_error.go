@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"syscall"
@@ -16,6 +17,8 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
@@ -41,12 +44,13 @@ func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) error {
 func (a *App) report(ctx context.Context, err error) {
 	a.Reporter.Close()
 	var s signalError
+	wasSignalled := errors.As(context.Cause(ctx), &s)
 	refusals, rest := splitRefusals(err)
 	switch {
-	case errors.As(context.Cause(ctx), &s) && !strings.Contains(err.Error(), s.Error()):
+	case wasSignalled && !errors.Is(err, s):
 		fmt.Fprintf(a.Prose(a.Err), "requorum: %v: %s\n", s, a.describeError(err))
 	case rest != nil:
-		fmt.Fprintf(a.Prose(a.Err), "requorum: %s\n", a.describeError(rest))
+		a.PrintError(rest)
 	}
 	isCombined := len(slices.Compact(findOffers(err))) > 1
 	for _, r := range refusals {
@@ -100,22 +104,36 @@ func (a *App) printOffer(err error) *advice.Offer {
 
 // describeError returns the text of an error. Without -v, that of an unfinished run lacks its step and its commands.
 func (a *App) describeError(err error) string {
-	stopped, ok := errors.AsType[*restore.Stopped](err)
-	if !ok || a.IsDetailed() {
-		return err.Error()
+	text := err.Error()
+
+	stopped, isUnfinished := errors.AsType[*restore.Stopped](err)
+	if isUnfinished && !a.IsDetailed() {
+		brief := *stopped
+		brief.Step, brief.Next = "", nil
+		text = strings.Replace(text, stopped.Error(), brief.Error(), 1)
 	}
-	brief := *stopped
-	brief.Step, brief.Next = "", nil
-	return strings.Replace(err.Error(), stopped.Error(), brief.Error(), 1)
+
+	return a.Shorten(failure.Note{Text: text, Err: err})
 }
 
-// splitRefusals returns the refusals in an error and the rest of the error. If the error has further text around the
-// refusals, splitRefusals returns only the error.
-func splitRefusals(err error) ([]agents.Refusal, error) {
-	refusals, rest := agents.SplitRefusals(err)
-	parts := []error{agents.JoinRefusals(refusals), rest}
-	if whole := errors.Join(parts...); whole == nil || len(whole.Error()) != len(err.Error()) {
+// splitRefusals returns the refusals that an error joins, and the rest of the error. A refusal with further text around
+// it stays in the rest.
+func splitRefusals(err error) (refusals []agents.Refusal, rest error) {
+	switch err.(type) { //nolint:errorlint // a wrapped refusal has further text
+	case agents.Refusal, *state.AmbiguityError:
+		return agents.SplitRefusals(err)
+	}
+
+	// fmt.Errorf can also wrap several errors, but adds text.
+	joined, hasParts := err.(interface{ Unwrap() []error })
+	isPlainJoin := hasParts && reflect.TypeOf(err) == reflect.TypeOf(errors.Join(ErrReported))
+	if !isPlainJoin {
 		return nil, err
+	}
+
+	for _, part := range joined.Unwrap() {
+		found, other := splitRefusals(part)
+		refusals, rest = append(refusals, found...), errors.Join(rest, other)
 	}
 	return refusals, rest
 }

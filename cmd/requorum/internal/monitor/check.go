@@ -96,7 +96,6 @@ func completeAdvice(t *wiring.Target, problems []check.Entry) {
 	for i := range problems {
 		p := &problems[i]
 		if p.Offer == nil {
-			p.Advice = t.CompleteCommands(p.Advice)
 			continue
 		}
 		p.Offer, p.Brief = p.Offer.Map(t.WithSource), p.Brief.Map(t.WithSource)

@@ -70,8 +70,6 @@ func serveLogger(app *cli.App, format string) (*slog.Logger, error) {
 			return slog.Attr{}
 		case v.Kind() == slog.KindDuration && format == "json": // the default is nanoseconds
 			return slog.Float64(a.Key, v.Duration().Seconds())
-		case app.UsesFlags():
-			return completeCommands(app, a)
 		}
 		return a
 	}}

@@ -3,12 +3,10 @@ package monitor
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"slices"
 	"strings"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/serve"
@@ -120,13 +118,4 @@ func logPlan(ctx context.Context, t *wiring.Target, from wiring.SourceFlags) {
 		log.Warn("this cluster is new in the store; to continue other backups, name their cluster",
 			"others", strings.Join(paths, ","))
 	}
-}
-
-// completeCommands gives the commands in a value of the log the flags of this call.
-func completeCommands(app *cli.App, a slog.Attr) slog.Attr {
-	switch a.Value.Any().(type) {
-	case string, error:
-		return slog.String(a.Key, app.CompleteCommands(a.Value.String()))
-	}
-	return a
 }

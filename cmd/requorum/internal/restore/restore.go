@@ -39,7 +39,7 @@ With --data-dir, it needs no configuration, root or SSH, and you stop and start 
 For several members or Patroni, run that once: it writes one file, and prints the command for each host.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
-				return cli.Usage("to restore backup %s: requorum restore %s --at %[1]s", args[1], args[0])
+				return cli.Usage("to restore backup %s: %s", args[1], env.Mention("restore", args[0], "--at", args[1]))
 			}
 			if local.isHostless() || env.HasSourceFlags(cmd) { // nothing is overwritten then
 				return cli.MaxArgs(1)(cmd, args)

@@ -94,8 +94,8 @@ func runRestoreFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlag
 
 func planFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlags) (*restorefiles.Plan, error) {
 	if len(t.Cluster.Files) == 0 {
-		return nil, cli.Usage("cluster %s has no files in the configuration, and only those are written; requorum show "+
-			"lists the files of a backup", t.Cluster.Name)
+		return nil, cli.Usage("cluster %s has no files in the configuration, and only those are written; "+
+			"%s lists the files of a backup", t.Cluster.Name, t.Mention("show"))
 	}
 	members, err := placeFileMachines(t, f)
 	if err != nil {

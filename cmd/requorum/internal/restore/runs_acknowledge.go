@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/deletion"
 	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -71,7 +72,7 @@ func runAcknowledge(ctx context.Context, env *wiring.Env, from *wiring.SourceFla
 	run, open, covered, err := check.FindRecord(ctx, repo, id)
 	if errors.Is(err, check.ErrNoRecord) {
 		return cli.Usage("cluster %s has no record of a restore or rollback %s, nor of a suspicious backup: "+
-			"requorum runs %[1]s --since \"365d ago\" shows those of a year", repo.Cluster(), id)
+			"%s shows those of a year", repo.Cluster(), id, advice.Mention(ctx, "runs", repo.Cluster(), "--since", "365d ago"))
 	}
 	if err != nil {
 		return err

@@ -1,0 +1,90 @@
+package failure
+
+import (
+	"errors"
+	"strings"
+	"sync"
+
+	"github.com/requorum/requorum/storage"
+)
+
+// Printed remembers the failures that a command has printed. The zero value is ready, and safe for concurrent use.
+type Printed struct{ causes sync.Map }
+
+// Shorten returns the text of a note, and counts its failures as printed. Of a failure that was printed before, only
+// the kind remains, or nothing if the failure is a further line of an error.
+func (p *Printed) Shorten(n Note) string {
+	e := editor{printed: p, rest: n.Text}
+	e.visit(n.Err, (*storage.Error).Error)
+	return e.done + e.rest
+}
+
+func (p *Printed) has(e *storage.Error) bool {
+	_, found := p.causes.Load(causeOf(e))
+	return found
+}
+
+// An editor walks through the errors of a note, in the order in which the note quotes them. It finds each error by the
+// error's own text, so no wording matters.
+type editor struct {
+	printed    *Printed
+	done, rest string
+}
+
+// visit shortens the failures in err. describe returns the text of a failure that is new.
+func (e *editor) visit(err error, describe func(*storage.Error) string) {
+	switch err := err.(type) { //nolint:errorlint // it walks the tree itself
+	case *storage.Error:
+		e.shortenFailure(err, describe)
+	case *Listing:
+		e.shortenListing(err)
+	default:
+		for _, part := range partsOf(err) {
+			e.visit(part, describe)
+		}
+	}
+}
+
+func (e *editor) shortenFailure(failure *storage.Error, describe func(*storage.Error) string) {
+	if !concernsStore(failure) {
+		return
+	}
+
+	text := describe(failure)
+	if e.printed.has(failure) {
+		text = kindOf(failure)
+	}
+
+	isQuoted := e.replace(failure.Error(), text)
+	if isQuoted {
+		e.printed.causes.Store(causeOf(failure), true)
+	}
+}
+
+func (e *editor) shortenListing(listing *Listing) {
+	if consistsOf(listing, e.printed.has) {
+		wasOwnLine := e.replace("\n"+listing.Error(), "")
+		if wasOwnLine {
+			return
+		}
+	}
+
+	// Rights can depend on the key, so the first denial keeps its request.
+	isOfWholeStore := func(f *storage.Error) bool { return !errors.Is(f.Kind, storage.ErrDenied) || e.printed.has(f) }
+	if !consistsOf(listing, isOfWholeStore) {
+		e.visit(listing.Err, (*storage.Error).Error)
+		return
+	}
+
+	e.rest = strings.Replace(e.rest, listing.Error(), listing.Err.Error(), 1)
+	e.visit(listing.Err, describeWithoutRequest)
+}
+
+// replace replaces the next occurrence of a text, and reports whether there is one.
+func (e *editor) replace(old, with string) bool {
+	before, after, found := strings.Cut(e.rest, old)
+	if found {
+		e.done, e.rest = e.done+before+with, after
+	}
+	return found
+}
