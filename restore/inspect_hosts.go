@@ -144,7 +144,7 @@ func checkFlags(m Member, s State) []Check {
 	f := s.Flags
 	if f == nil {
 		detail := "not found, so not compared with the configuration"
-		if strings.HasPrefix(m.Host, kube.PodScheme) {
+		if m.ServiceProperties().HasPodTemplate {
 			detail = "not compared, because the member's settings are read from the StatefulSet"
 		}
 		return []Check{{Name: "flags", Member: m.Name, Status: CheckUnknown, Detail: detail}}

@@ -88,7 +88,7 @@ func (fl *fleet) inspectControlPlanes(ctx context.Context, plan *Plan, o *observ
 	for _, m := range machines {
 		h := states[m.Name].ControlPlane
 		usesCluster := h != nil && h.Server.Uses(clientURLs(fl.Members), []string{m.ClientURL})
-		if !areListed && m.Service.StaticPod == "" && !usesCluster {
+		if !areListed && !m.ServiceProperties().HasControlPlane && !usesCluster {
 			continue
 		}
 		if h != nil {

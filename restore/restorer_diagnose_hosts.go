@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/hosts/servicekind"
 	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/sys/patience"
 	"github.com/requorum/requorum/internal/text/safetext"
@@ -158,15 +159,18 @@ func (fl *fleet) describeMachine(ctx context.Context, o *observation, member Mem
 
 // describeStart returns what a person does to start a member, or "" for the unit etcd and for commands of one's own.
 func describeStart(m Member) string {
-	pod, isPod := strings.CutPrefix(m.Host, kube.PodScheme)
-	switch s := m.Service; {
-	case isPod:
-		return "let the StatefulSet run the pod " + pod
-	case s.StaticPod != "":
+	s := m.Service
+	switch m.ServiceKind() {
+	case servicekind.StatefulSet:
+		return "let the StatefulSet run the pod " + strings.TrimPrefix(m.Host, kube.PodScheme)
+	case servicekind.StaticPod:
 		return "let the kubelet on " + m.Name + " run " + s.StaticPod
-	case s.Docker != "":
+	case servicekind.Docker:
 		return safetext.Command("docker", "start", s.Docker) + " on " + m.Name
-	case s.Systemd != "" && strings.TrimSuffix(s.Systemd, ".service") != "etcd":
+	case servicekind.Systemd:
+		if strings.TrimSuffix(s.Systemd, ".service") == "etcd" {
+			return ""
+		}
 		return safetext.Command("systemctl", "start", s.Systemd) + " on " + m.Name
 	}
 	return ""

@@ -15,7 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/readiness"
-	"github.com/requorum/requorum/internal/k8s/kube"
+	"github.com/requorum/requorum/internal/hosts/servicekind"
 	"github.com/requorum/requorum/internal/k8s/roles"
 	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/sys/clock"
@@ -336,16 +336,18 @@ func (s *survey) noteEmptyStarts() {
 
 // placeOfSettings returns where a person changes the settings of a member's etcd.
 func placeOfSettings(service Service, f *Flags) string {
-	switch {
-	case f.File != "":
+	if f.File != "" {
 		return f.File
-	case service.StaticPod != "":
+	}
+
+	switch service.Kind() {
+	case servicekind.StaticPod:
 		return service.StaticPod
-	case service.Docker != "":
+	case servicekind.Docker:
 		return "the Compose file or the command that creates container " + service.Docker
-	case service.Systemd != "":
+	case servicekind.Systemd:
 		return "the files that `" + safetext.Command("systemctl", "cat", service.Systemd) + "` names"
-	case service.Start != "":
+	case servicekind.Commands:
 		return "its start command"
 	}
 	return "the settings of " + f.From
@@ -440,7 +442,7 @@ func (s *survey) findingOf(c Check) readiness.Finding {
 // isInPod reports whether the settings of a member are those of a StatefulSet, so that there is nothing to compare.
 func (s *survey) isInPod(member string) bool {
 	return slices.ContainsFunc(s.Members, func(m Placed) bool {
-		return m.Name == member && strings.HasPrefix(m.Host, kube.PodScheme)
+		return m.Name == member && m.ServiceProperties().HasPodTemplate
 	})
 }
 

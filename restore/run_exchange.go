@@ -7,12 +7,10 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcd/turns"
-	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -117,7 +115,7 @@ func (x *execution) membersToStop() []Placed {
 // stopAll stops all members, also after an error. Those that may be killed are stopped at the same time. The others
 // follow one after another, because a leader tries for 7 s to transfer its leadership to a follower that stops as well.
 func (x *execution) stopAll(ctx context.Context, members []Placed) error {
-	mayKill := func(m Placed) bool { return x.runs(m) && x.plan.survivesKill && m.Service.hasQuickStop() }
+	mayKill := func(m Placed) bool { return x.runs(m) && x.plan.survivesKill && m.ServiceProperties().CanKill }
 	needsFullStop := func(m Placed) bool { return x.runs(m) && !mayKill(m) }
 	together := slices.DeleteFunc(slices.Clone(members), needsFullStop)
 	err := each(ctx, together, func(ctx context.Context, _ int, m Placed) error {
@@ -202,7 +200,7 @@ func (x *execution) start(ctx context.Context) error {
 func (x *execution) startInTurn(ctx context.Context, members []Placed, start Action) error {
 	var queue []turns.Member
 	for _, m := range members {
-		if strings.HasPrefix(m.Host, kube.PodScheme) {
+		if m.ServiceProperties().StartsTogether {
 			return x.applyTo(ctx, members, start)
 		}
 		queue = append(queue, turns.Member{

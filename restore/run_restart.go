@@ -176,7 +176,7 @@ func (x restarter) rejoin(ctx context.Context, serving []string) error {
 		case !x.ranBefore(m):
 		case !x.runs(m) || x.states[m.Name].Journal.Here.Stopping:
 			joining = append(joining, m)
-		case isPod(m): // only a start gives a running pod back to Kubernetes
+		case m.ServiceProperties().IsRunByKubernetes: // only a start gives a running pod back to Kubernetes
 			pods = append(pods, m)
 		}
 	}
@@ -214,7 +214,8 @@ func (x restarter) rejoin(ctx context.Context, serving []string) error {
 // keepDown forbids starts, and ends those that have not led to an etcd yet. It stops no etcd, which may serve unseen.
 // So it leaves running pods alone.
 func (x restarter) keepDown(ctx context.Context) error {
-	members := slices.DeleteFunc(x.targets(), func(m Placed) bool { return isPod(m) && x.runs(m) })
+	isRunningPod := func(m Placed) bool { return m.ServiceProperties().IsRunByKubernetes && x.runs(m) }
+	members := slices.DeleteFunc(x.targets(), isRunningPod)
 	err := x.applyTo(ctx, members, ActInhibit)
 	if err != nil {
 		err = fmt.Errorf("%w. So etcd may still start there, without a hold: keep it off", err)
@@ -222,8 +223,6 @@ func (x restarter) keepDown(ctx context.Context) error {
 	hasEtcd := func(m Placed) bool { return len(x.states[m.Name].Running)+len(x.states[m.Name].Ports) > 0 }
 	return errors.Join(err, x.applyTo(ctx, slices.DeleteFunc(members, hasEtcd), ActStop))
 }
-
-func isPod(m Placed) bool { return m.Service.Start+m.Service.Systemd+m.Service.Docker == "" }
 
 // watchJoin waits until the joining members have been started and serve. It returns errOthersLeft if those that have
 // served before, or have joined them, are no longer a quorum by themselves.

@@ -330,7 +330,7 @@ func (r *call) planSteps(kind *runKind) (steps []Step) {
 
 // stopsControlPlane reports whether a member's service stops more than etcd.
 func (r *call) stopsControlPlane() bool {
-	return slices.ContainsFunc(r.targets(), func(m Placed) bool { return m.Service.StaticPod != "" })
+	return slices.ContainsFunc(r.targets(), func(m Placed) bool { return m.ServiceProperties().HasControlPlane })
 }
 
 // all reports whether a condition is true for every member, as last inspected.

@@ -67,9 +67,6 @@ type Service struct {
 	Pod *kube.MemberPod `json:"pod,omitempty"`
 }
 
-// hasQuickStop reports whether the service acts on [ApplyRequest].MayKill.
-func (s Service) hasQuickStop() bool { return s.Systemd != "" || s.StaticPod != "" || s.Docker != "" }
-
 // DefaultCommandTimeout bounds a service command that has no timeout of its own.
 const DefaultCommandTimeout = 90 * time.Second
 
@@ -93,7 +90,7 @@ func CheckMembers(s setting.Section, key string, members []Member) {
 	}
 	for i, m := range members {
 		m.check(s, at(i))
-		if !strings.HasPrefix(m.Host, kube.PodScheme) {
+		if !m.ServiceProperties().HasPodTemplate {
 			m.Service.check(s, at(i)+".service")
 		}
 		for j, other := range members[:i] {

@@ -1,6 +1,10 @@
 package restore
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/requorum/requorum/internal/hosts/servicekind"
+)
 
 // PlanFormat is the first version of the saved form of [Plan] and [Journal]. A plan has a higher format if an earlier
 // program would do harm with it. A program refuses a journal of a format that it does not know.
@@ -24,7 +28,7 @@ const newestFormat = dockerFormat
 
 // formatFor returns the lowest format that a plan with these members can have.
 func formatFor(members []Member) int {
-	if slices.ContainsFunc(members, func(m Member) bool { return m.Service.Docker != "" }) {
+	if slices.ContainsFunc(members, func(m Member) bool { return m.ServiceKind() == servicekind.Docker }) {
 		return dockerFormat
 	}
 	return PlanFormat

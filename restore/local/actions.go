@@ -302,7 +302,7 @@ func (h *Host) start(ctx context.Context, p *memberDirs) error {
 		return err
 	}
 	if u.active && !u.waits || len(u.processes) > 0 {
-		if p.member.Service.StaticPod != "" { // whatever started etcd, its manifest must not stay away
+		if p.member.ServiceProperties().MovesManifest { // whatever started etcd, its manifest must not stay away
 			return p.service().apply(ctx, restore.ActStart)
 		}
 		return nil

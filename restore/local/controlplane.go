@@ -91,7 +91,7 @@ func readControlPlane(dirs ...string) *kubeadm.Host {
 
 // addControlPlane adds what the manifest of an API server beside the server's own shows.
 func (s *Server) addControlPlane() {
-	if s.Service.StaticPod == "" {
+	if !s.Service.Kind().Properties().HasControlPlane {
 		return
 	}
 	if server := findComponent("kube-apiserver", manifestDir(s.Service)); server != nil {

@@ -28,7 +28,7 @@ func stoppedFor(inactive, uptime time.Duration, lastWrite, now time.Time) time.D
 
 // uptime returns the time since the boot of the member's machine, or 0 if it is unknown.
 func (p *memberDirs) uptime() time.Duration {
-	if _, ok := p.service().(sharedPod); ok { // its etcd may have run on another node
+	if p.member.ServiceProperties().SharesOnlyVolume { // its etcd may have run on another node
 		return 0
 	}
 	text, _ := os.ReadFile("/proc/uptime") // without it, the time is unknown

@@ -29,7 +29,7 @@ func (p *memberDirs) isUserOf(ctx context.Context, proc process) bool {
 
 // readProcessFlags returns the settings of the member's running etcd and its account, or nil.
 func (p *memberDirs) readProcessFlags(ctx context.Context, running []restore.Process) (*restore.Flags, account) {
-	if p.member.Service.Pod != nil { // its processes cannot be seen
+	if p.member.ServiceProperties().SharesOnlyVolume { // its processes cannot be seen
 		return nil, account{}
 	}
 	for _, found := range running {

@@ -16,7 +16,7 @@ import (
 // refuseOtherMachine returns an error if a member without a host is on another machine, as when a configuration was
 // copied. A missing address alone does not show that, because it may be translated to this machine.
 func (p *memberDirs) refuseOtherMachine(ctx context.Context, cluster []restore.Member) error {
-	if len(cluster) == 0 || p.inDocker() { // the addresses of a container are not those of its machine
+	if len(cluster) == 0 || p.member.ServiceProperties().HasDockerNetwork {
 		return nil
 	}
 	address, all := findAddress(ctx, p.member)

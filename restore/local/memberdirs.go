@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/hosts/docker"
+	"github.com/requorum/requorum/internal/hosts/servicekind"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/mounts"
 	"github.com/requorum/requorum/restore"
@@ -38,7 +39,7 @@ func newMemberDirs(m restore.Member, run string) (*memberDirs, error) {
 	}
 	p := &memberDirs{member: m, run: run}
 	var err error
-	if p.inDocker() { // the directories of a volume or a bind mount can all be gone
+	if p.member.ServiceProperties().HasDockerVolume { // the directories of a volume or a bind mount can all be gone
 		p.data, err = resolveLinksBelow("/", m.DataDir)
 	} else {
 		p.data, err = resolveLinks(m.DataDir)
@@ -47,7 +48,7 @@ func newMemberDirs(m restore.Member, run string) (*memberDirs, error) {
 		return nil, fmt.Errorf("%s: data_dir %s: %w", m.Name, m.DataDir, err)
 	}
 	p.state = p.data + ".requorum"
-	if m.Service.Pod != nil {
+	if m.ServiceProperties().SharesOnlyVolume {
 		if whole, _ := mounts.IsPoint(p.data); whole { // nothing else in a pod lasts
 			p.state = filepath.Join(p.data, podState)
 		}
@@ -84,7 +85,7 @@ func (p *memberDirs) keepsDataDir() (bool, error) {
 			return j.Here.Units[0].Live == filepath.Join(p.data, "member"), nil
 		}
 	}
-	if p.inDocker() {
+	if p.member.ServiceProperties().HasDockerVolume {
 		return true, nil
 	}
 	if mount, err := mounts.IsPoint(p.data); mount || err != nil {
@@ -110,10 +111,10 @@ func (p *memberDirs) otherFiles(dataDir string) (others []fs.DirEntry, err error
 
 // isServiceFile reports whether an entry of the data dir is written by a restore or by the start script of an image.
 func (p *memberDirs) isServiceFile(name string) bool {
-	switch {
-	case p.member.Service.Pod != nil:
+	switch p.member.ServiceKind() {
+	case servicekind.StatefulSet:
 		return slices.Contains([]string{podState, idFile, joinFile}, name)
-	case p.inDocker():
+	case servicekind.Docker:
 		return slices.Contains([]string{guardFile, idFile, joinFile}, name) ||
 			strings.HasPrefix(name, "member.before-") || strings.HasPrefix(name, "member.staged-")
 	}

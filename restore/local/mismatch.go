@@ -63,7 +63,7 @@ func (p *memberDirs) compareWithMember(f *restore.Flags, ports []restore.Port) (
 		advertised = append(advertised, defaultPeerURL)
 	}
 	urls := map[string][]string{m.PeerURL: f.ListenPeer, m.ClientURL: f.ListenClient}
-	if p.inDocker() { // it can be published at any port
+	if p.member.ServiceProperties().HasDockerNetwork { // it can be published at any port
 		delete(urls, m.ClientURL)
 	}
 	for configured, listens := range urls {

@@ -50,7 +50,7 @@ func (p *memberDirs) runStart(ctx context.Context) error {
 			return err
 		case <-time.After(otherDirPoll):
 		}
-		u, err := p.findProcesses(ctx, serviceStatus{hasOwnPorts: p.inDocker()})
+		u, err := p.findProcesses(ctx, serviceStatus{hasOwnPorts: p.member.ServiceProperties().HasDockerNetwork})
 		if err != nil {
 			continue // the command reports what is wrong
 		}

@@ -16,7 +16,7 @@ import (
 // person may want to restore with another version.
 func (p *memberDirs) checkProgram(ctx context.Context, o startForecast, runs *restore.Flags,
 	user account) []restore.Problem {
-	if p.member.Service.Start == "" {
+	if !p.member.ServiceProperties().IsScripted {
 		return nil
 	}
 	runsHere := runs != nil && user.root == "" // a container has programs of its own

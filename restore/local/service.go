@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/requorum/requorum/internal/hosts/servicekind"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
@@ -108,17 +109,19 @@ func (o *startForecast) warn(check, format string, args ...any) {
 
 // service returns the member's service.
 func (p *memberDirs) service() service {
-	s := p.member.Service
-	switch {
-	case p.child != nil:
+	if p.child != nil {
 		return child{p, p.child}
-	case s.Pod != nil:
+	}
+
+	s := p.member.Service
+	switch s.Kind() {
+	case servicekind.StatefulSet:
 		return sharedPod{p, s.Pod}
-	case s.Systemd != "":
+	case servicekind.Systemd:
 		return systemd{p, unitName(s.Systemd)}
-	case s.StaticPod != "":
+	case servicekind.StaticPod:
 		return staticPod{p, filepath.Clean(s.StaticPod)}
-	case s.Docker != "":
+	case servicekind.Docker:
 		return dockerContainer{p, s.Docker}
 	}
 	return commands{p}

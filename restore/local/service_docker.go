@@ -43,9 +43,6 @@ const (
 // createAdvice is how a person gets a container back without starting an empty member.
 const createAdvice = "create it without starting it: docker compose up --no-start, or docker create"
 
-// inDocker reports whether the member runs in a container.
-func (p *memberDirs) inDocker() bool { return p.member.Service.Docker != "" }
-
 func (d dockerContainer) guardPath() string { return filepath.Join(d.data, guardFile) }
 
 // bound limits a call of docker.

@@ -18,7 +18,7 @@ func (h *Host) startOutsideRun(ctx context.Context, p *memberDirs) error {
 		return p.hostError(restore.HostInhibited, "finish or roll back that run", "start: a run forbids it")
 	case !s.Exists || s.LastWrite.IsZero():
 		return p.hostError(restore.HostChanged, "", "start: %s holds no member; etcd would begin an empty one", p.data)
-	case p.member.Service.Pod != nil:
+	case p.member.ServiceProperties().SharesOnlyVolume:
 		return p.hostError(restore.HostCommand, "see the replicas and events of its StatefulSet",
 			"start: only Kubernetes starts this pod")
 	case !s.Stopped():

@@ -96,7 +96,7 @@ func (p *memberDirs) programAccount(o startForecast) account {
 	switch {
 	case o.owner != nil && o.owner.uid != 0:
 		return account{owner: *o.owner}
-	case o.owner == nil && p.member.Service.Systemd != "": // such as a dynamic user
+	case o.owner == nil && p.member.ServiceProperties().MayHaveDynamicUser:
 		return account{owner: nobody}
 	}
 	return findKeeper(p.data)

@@ -19,7 +19,7 @@ func (p *memberDirs) checkUnusedData(ctx context.Context, s *restore.State) []re
 		now = *s.Flags
 	}
 	isUsed := now.DataDir == "" || disk.IsSameFile(now.DataDir, p.data) || len(s.Running) > 0
-	if p.inDocker() || isUsed || !p.hasWritesBesides(ctx, &now) {
+	if p.member.ServiceProperties().HasDockerVolume || isUsed || !p.hasWritesBesides(ctx, &now) {
 		return nil
 	}
 	return []restore.Problem{problem(decide.UnusedDataCheck, "etcd no longer uses %s, and the last writes in that "+

@@ -1,6 +1,9 @@
 package config
 
-import "github.com/requorum/requorum/restore"
+import (
+	"github.com/requorum/requorum/internal/hosts/servicekind"
+	"github.com/requorum/requorum/restore"
+)
 
 func (k *checker) members(key string, members []Member) {
 	k.reportEmpty(key, len(members))
@@ -15,6 +18,9 @@ func Restored(members []Member) []restore.Member {
 	}
 	return all
 }
+
+// ServiceProperties returns the properties of the kind of service that runs the member.
+func (m Member) ServiceProperties() servicekind.Properties { return m.Restored().ServiceProperties() }
 
 // Restored returns the member as package restore has it.
 func (m Member) Restored() restore.Member {

@@ -28,9 +28,9 @@ func (c *Cluster) EtcdDialer(through *ssh.Tunnel) Dialer {
 		for _, m := range c.Members {
 			switch u, err := url.Parse(string(m.ClientURL)); {
 			case err != nil || u.Host != addr:
-			case m.Service.Docker != "" && m.Host.Local():
+			case m.ServiceProperties().HasDockerNetwork && m.Host.Local():
 				return engine.Dial(ctx, m.Service.Docker, addr)
-			case m.Service.Docker != "":
+			case m.ServiceProperties().HasDockerNetwork:
 				return m.dialRemoteContainer(ctx, through, u)
 			case !m.Host.Local():
 				return through.Dial(ctx, addr, string(m.Host))
@@ -68,7 +68,7 @@ func (c *Cluster) AgentDialer(through *ssh.Tunnel) Dialer {
 	shared := map[string][]string{} // by the names of machines
 	for _, m := range c.Members {
 		host := string(m.Host)
-		if m.Host.Local() || c.StatefulSet != nil || !through.Leads(host) {
+		if m.Host.Local() || m.ServiceProperties().SharesOnlyVolume || !through.Leads(host) {
 			continue
 		}
 		if !slices.Contains(hosts, host) {
@@ -97,7 +97,7 @@ func (c *Cluster) AgentDialer(through *ssh.Tunnel) Dialer {
 func (c *Cluster) PodDialer(through *ssh.Tunnel) Dialer {
 	var hosts []string
 	for _, m := range c.Members {
-		if m.Host.Local() || c.StatefulSet != nil {
+		if m.Host.Local() || m.ServiceProperties().SharesOnlyVolume {
 			return nil
 		}
 		hosts = append(hosts, string(m.Host))

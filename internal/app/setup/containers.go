@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/hosts/docker"
+	"github.com/requorum/requorum/internal/hosts/servicekind"
 	"github.com/requorum/requorum/internal/sys/loopback"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
@@ -39,11 +40,14 @@ func Containers(ctx context.Context) (map[string]Container, error) {
 	return m.containers, err
 }
 
+// isContainer reports whether the service of a server is a container of Docker.
+func isContainer(s local.Server) bool { return s.Service.Kind() == servicekind.Docker }
+
 // describeContainers returns the containers of the servers that have one, by name.
 func describeContainers(ctx context.Context, servers []local.Server) (map[string]Container, error) {
 	described, flags := map[string]Container{}, map[string]*restore.Flags{}
 	for _, s := range servers {
-		if s.Service.Docker != "" {
+		if isContainer(s) {
 			flags[s.Service.Docker] = s.Flags
 		}
 	}
@@ -149,7 +153,8 @@ func lookUp(ctx context.Context, host string) []string {
 func refuseDockerAddress(ctx context.Context, cl *config.Cluster) error {
 	for _, m := range cl.Members {
 		u, err := url.Parse(string(m.ClientURL))
-		if err != nil || m.Service.Docker == "" || m.Host.Local() || !slices.Contains(cl.Endpoints, m.ClientURL) {
+		isInRemoteDocker := m.ServiceProperties().HasDockerNetwork && !m.Host.Local()
+		if err != nil || !isInRemoteDocker || !slices.Contains(cl.Endpoints, m.ClientURL) {
 			continue
 		}
 		if len(lookUp(ctx, u.Hostname())) == 0 {

@@ -149,8 +149,9 @@ func (s controlPlaneSearch) hasAPIServer(m foundMachine) bool {
 			own = append(own, member.ClientURLs...)
 		}
 	}
-	return m.manifests.Server.Uses(all, own) || slices.Contains(s.registered, m.manifests.Server.Address) ||
-		m.member != nil && m.member.service.StaticPod != "" && m.manifests.IsStacked
+
+	isStacked := m.member != nil && m.member.service.Kind().Properties().HasControlPlane && m.manifests.IsStacked
+	return m.manifests.Server.Uses(all, own) || slices.Contains(s.registered, m.manifests.Server.Address) || isStacked
 }
 
 // logIn inspects the machine of an API server that has no member.

@@ -92,7 +92,8 @@ func inspectDead(ctx context.Context, f config.Flags, o Options) (*Cluster, erro
 	}
 	c.readAgents(ctx, files, wal, servers)
 
-	if f.Endpoints = c.members[here].ClientURLs; len(f.Endpoints) == 0 || own.Service.Docker != "" {
+	f.Endpoints = c.members[here].ClientURLs
+	if len(f.Endpoints) == 0 || own.Service.Kind().Properties().HasDockerNetwork {
 		f.Endpoints = near.endpointsOf(own)
 	}
 	f.Stores = []string{"file:///"} // it is not opened
@@ -271,7 +272,9 @@ func (c *Cluster) addUnpublishedURLs() {
 
 // assumeLayout applies [Search.AssumesLayout]. Commands are not copied, because they name one member.
 func (c *Cluster) assumeLayout() {
-	i := slices.IndexFunc(c.members, func(m foundMember) bool { return m.complete() && m.service.Start == "" })
+	i := slices.IndexFunc(c.members, func(m foundMember) bool {
+		return m.complete() && !m.service.Kind().Properties().IsScripted
+	})
 	if i < 0 {
 		return
 	}

@@ -262,7 +262,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s    # init found no unit for it, and repeats only your own commands with an absolute", comment)
 			line("    %s    # --data-dir or --config-file and no ETCD_ variables. A unit is {systemd: NAME}.", comment)
 			line("    %s    service: {start: ?, stop: ?, status: ?}", comment)
-		case s.Start == "":
+		case !s.Kind().Properties().IsScripted:
 			line("    %s    service: %s", comment,
 				inlineMap("systemd", s.Systemd, "static_pod", s.StaticPod, "docker", s.Docker))
 		default:

@@ -17,7 +17,6 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/sys/patience"
 	"github.com/requorum/requorum/internal/text/safetext"
-	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
 )
 
@@ -150,7 +149,7 @@ func askServers(ctx context.Context, hosts *ssh.Hosts, name string) (there machi
 	if err := askHost(ctx, host, "servers", &there.servers); err != nil {
 		return there, err
 	}
-	if slices.ContainsFunc(there.servers, func(s local.Server) bool { return s.Service.Docker != "" }) {
+	if slices.ContainsFunc(there.servers, isContainer) {
 		err = askHost(ctx, host, "containers", &there.containers)
 	}
 	return there, err

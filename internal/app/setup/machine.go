@@ -88,7 +88,7 @@ func (h machine) around(names []string) machine {
 		c := h.containerOf(s)
 		sharesNetwork := func(name string) bool { return c.Network.Shares(h.containers[name].Network) }
 		switch {
-		case s.Service.Docker != "" && slices.Contains(names, s.Service.Docker):
+		case isContainer(s) && slices.Contains(names, s.Service.Docker):
 			named = append(named, s)
 		case !c.isInside() || slices.ContainsFunc(names, sharesNetwork):
 			others = append(others, s)
@@ -193,7 +193,7 @@ func (h machine) choosable() []local.Server {
 	var preferred, empty []local.Server
 	for _, s := range h.servers {
 		switch {
-		case s.Service.Docker == "":
+		case !isContainer(s):
 			preferred = append(preferred, s)
 		case s.Flags.DataDir == "": // it is in no volume
 		case hasDatabase(s.Flags.DataDir):
@@ -231,7 +231,7 @@ func listsPeer(dataDir string, peerURLs []string) bool {
 
 // containerOfServer returns a list with the server's container, if it has one.
 func containerOfServer(s local.Server) []string {
-	if s.Service.Docker == "" {
+	if !isContainer(s) {
 		return nil
 	}
 	return []string{s.Service.Docker}

@@ -101,7 +101,9 @@ func (m foundMember) setLayout(to *config.Member) {
 	to.DataDir, to.WALDir = config.HostPath(m.flags.DataDir), config.HostPath(m.flags.WALDir)
 	seen, configured := m.service, to.Service
 	isSameUnit := seen.Systemd != "" && seen.Systemd == strings.TrimSuffix(configured.Systemd, ".service")
-	if configured == (config.Service{}) || configured.Start == "" && seen.Start == "" && !isSameUnit {
+	hasCommands := to.ServiceProperties().IsScripted || seen.Kind().Properties().IsScripted
+	isReplaceable := !hasCommands && !isSameUnit
+	if configured == (config.Service{}) || isReplaceable {
 		to.Service = config.Service{Systemd: seen.Systemd, StaticPod: config.HostPath(seen.StaticPod), Docker: seen.Docker,
 			Start: seen.Start, Stop: seen.Stop, Status: seen.Status}
 	}
@@ -126,7 +128,7 @@ func withProgramOf(seen, configured string) string {
 // haveOneLayout reports whether the members have the same directories, and the same unit or static pod.
 func haveOneLayout(members []config.Member) bool {
 	model := members[0]
-	return model.Service.Start+model.Service.Docker == "" && !slices.ContainsFunc(members, func(m config.Member) bool {
+	return !model.ServiceProperties().DiffersByMember && !slices.ContainsFunc(members, func(m config.Member) bool {
 		return m.DataDir != model.DataDir || m.WALDir != model.WALDir || m.Service != model.Service
 	})
 }

@@ -145,7 +145,7 @@ func (r Request) mindOtherCA(machines []machine, listed files.Set) (steps string
 // hosts name.
 func (r Request) chooseFor(m machine, all []machine, listed files.Set) files.Set {
 	chosen := maps.Clone(listed)
-	if r.AreControlPlane || m.controlPlane != nil || m.Service.StaticPod != "" {
+	if r.AreControlPlane || m.controlPlane != nil || m.ServiceProperties().HasControlPlane {
 		return chosen
 	}
 	for _, other := range all {
@@ -175,7 +175,7 @@ func (p *Plan) addMachine(ctx context.Context, r Request, m machine, chosen file
 			return err
 		}
 	}
-	if m.controlPlane == nil && m.Service.StaticPod != "" {
+	if m.controlPlane == nil && m.ServiceProperties().HasControlPlane {
 		return p.addKubeadm(ctx, m.Placed, r)
 	}
 	return nil

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/history/lineage"
-	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
@@ -265,9 +264,9 @@ func (w *Writer) checks(all []restore.Check) {
 // areFlagsAsConfigured reports whether a check only says that not all flags of a member were compared. That is no doubt
 // if those that were seen are right, or if the settings are read from a StatefulSet.
 func areFlagsAsConfigured(c restore.Check, members []restore.Member) bool {
-	isPod := func(m restore.Member) bool { return m.Name == c.Member && strings.HasPrefix(m.Host, kube.PodScheme) }
+	hasPodTemplate := func(m restore.Member) bool { return m.Name == c.Member && m.ServiceProperties().HasPodTemplate }
 	return c.Name == "flags" && c.Status == restore.CheckUnknown &&
-		(strings.HasPrefix(c.Detail, "as configured") || slices.ContainsFunc(members, isPod))
+		(strings.HasPrefix(c.Detail, "as configured") || slices.ContainsFunc(members, hasPodTemplate))
 }
 
 // Moment returns a time in the zone of now, with its date unless that is today.

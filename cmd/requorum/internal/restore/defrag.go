@@ -153,7 +153,7 @@ func defragOptions(t *wiring.Target, client *cluster.Client, repo *repository.Re
 // freeBytes asks the host of a member for the free space beside its data dir.
 func freeBytes(ctx context.Context, t *wiring.Target, name string) (int64, error) {
 	i := slices.IndexFunc(t.Cluster.Members, func(m config.Member) bool { return m.Name == name })
-	if i < 0 || t.Cluster.StatefulSet != nil {
+	if i < 0 || t.Cluster.Members[i].ServiceProperties().SharesOnlyVolume {
 		return 0, errors.New("the configuration names no host for it")
 	}
 	host, err := t.Host(t.Cluster.Members[i], nil)

@@ -193,7 +193,7 @@ func showRestore(t *wiring.Target, report restore.Report, err error) error {
 // repairTellsResult reports whether a repair goes on to say all that the result would: that machines are gone, and how
 // to replace them. It does not know the steps for a control plane.
 func repairTellsResult(t *wiring.Target, report restore.Report) bool {
-	isStaticPod := func(m config.Member) bool { return m.Service.StaticPod != "" }
+	hasControlPlane := func(m config.Member) bool { return m.ServiceProperties().HasControlPlane }
 	return t.IsRemedy && len(report.Gone) > 0 && slices.Equal(report.PartlyKinds, []string{"left_out"}) &&
-		!slices.ContainsFunc(t.Cluster.Members, isStaticPod)
+		!slices.ContainsFunc(t.Cluster.Members, hasControlPlane)
 }
