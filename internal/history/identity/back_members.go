@@ -1,0 +1,120 @@
+package identity
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/requorum/requorum/internal/etcd/census"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// This file has the requests that compare running members with a backup.
+
+// An etcdClient asks the members of a cluster. [cluster.Client] implements and documents its methods.
+type etcdClient interface {
+	statusReader
+	keyReader
+}
+
+type statusReader interface {
+	Serving(ctx context.Context, all []cluster.MemberStatus) []cluster.MemberStatus
+	Memberships(ctx context.Context) []cluster.Membership
+	AuthRevision(ctx context.Context, endpoint string) uint64
+}
+
+type keyReader interface {
+	HashKV(ctx context.Context, endpoint string, revision int64) (cluster.Hash, error)
+	ListKeys(ctx context.Context, endpoint string, created int64) ([]*mvccpb.KeyValue, error)
+	CountKeys(ctx context.Context, endpoint string) (int64, error)
+	CompareRows(ctx context.Context, endpoint string, revision int64, rows [][]byte) cluster.Comparison
+}
+
+// mostDiffer reports whether most members have another hash than a backup. A single one may be damaged.
+func mostDiffer(ctx context.Context, c etcdClient, members []cluster.MemberStatus, m catalog.Manifest) bool {
+	others := 0
+	for _, member := range members {
+		if (running{member, c}).compare(ctx, m) != cluster.Different {
+			others++
+		}
+		if 2*others >= len(members) {
+			return false
+		}
+	}
+	return true
+}
+
+// lostUsers reports whether the members have seen fewer changes of users and roles than a backup. The member that sent
+// the backup must be one of them, because members that have run etcd 3.4 can count differently.
+func lostUsers(ctx context.Context, c etcdClient, members []cluster.MemberStatus, m catalog.Manifest) bool {
+	sent := func(s cluster.MemberStatus) bool { return cluster.HexID(s.MemberID) == m.Member.ID }
+	return m.AuthRevision > 1 && m.Member != nil && slices.ContainsFunc(members, sent) &&
+		!slices.ContainsFunc(members, func(s cluster.MemberStatus) bool {
+			revision := c.AuthRevision(ctx, s.Endpoint)
+			return revision == 0 || revision >= m.AuthRevision
+		})
+}
+
+// running is the member that represents a running cluster.
+type running struct {
+	cluster.MemberStatus
+	client etcdClient
+}
+
+// replaces reports whether the cluster has the id or the addresses of the cluster that a backup was taken from.
+func (r running) replaces(ctx context.Context, lines []catalog.Line, backup catalog.Snapshot, m catalog.Manifest) bool {
+	if slices.ContainsFunc(lines, func(l catalog.Line) bool {
+		return l.Line == backup.Line && l.ClusterID == cluster.HexID(r.ClusterID)
+	}) {
+		return true
+	}
+	var members []cluster.Member // without them, the relation is unknown
+	for _, listed := range r.client.Memberships(ctx) {
+		if listed.Endpoint == r.Endpoint {
+			members = listed.Members
+		}
+	}
+	relation := Lookup(ctx).Relate(Live("", r.ClusterID, members), Stored(m))
+	return relation == Same || relation == Rebuilt
+}
+
+// compare compares a small database with a backup: by its hash, or after a compaction by its census.
+func (r running) compare(ctx context.Context, m catalog.Manifest) cluster.Comparison {
+	if r.DBSizeInUse > cluster.SmallDatabase || m.HashKV.Revision == 0 {
+		return cluster.Incomparable
+	}
+	result, counted := r.compareHash(ctx, m), census.Parse(m.Census)
+	if result != cluster.Incomparable || counted == nil {
+		return result
+	}
+	keys, _ := r.client.ListKeys(ctx, r.Endpoint, counted.Revision) // none after an error
+	for _, k := range keys {
+		if counted.Contradicts(census.Name(k.Key), k.CreateRevision, k.ModRevision) {
+			return cluster.Different
+		}
+	}
+	return cluster.Incomparable
+}
+
+// compareHash compares the hash with that of a backup, at the revision of the backup.
+func (r running) compareHash(ctx context.Context, m catalog.Manifest) cluster.Comparison {
+	ctx, cancel := context.WithTimeout(ctx, hashPatience)
+	defer cancel()
+	hash, err := r.client.HashKV(ctx, r.Endpoint, m.HashKV.Revision)
+	if err != nil {
+		return cluster.Incomparable
+	}
+	if hash.CompactRevision < m.HashKV.CompactRevision { // no history loses a compaction, but that hash can be cached
+		if now, err := r.client.HashKV(ctx, r.Endpoint, 0); err == nil && now.CompactRevision < m.HashKV.CompactRevision {
+			return cluster.Different
+		}
+	}
+	result, _ := cluster.Hash(m.HashKV).Compare(hash)
+	return result
+}
+
+// hashPatience bounds the wait for the hash of a small database.
+const hashPatience = 5 * time.Second
