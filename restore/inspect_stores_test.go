@@ -107,14 +107,19 @@ func TestBackupShowsNewWrites(t *testing.T) {
 	plan := &Plan{Started: started, Source: Source{Revision: 10, Time: started.Add(-time.Hour)},
 		listed: map[string]bool{"seen": true, "import": true}}
 	for want, b := range map[string]catalog.Snapshot{
-		"":              {ID: "seen", Time: started.Add(-time.Minute), Revision: 20},
-		"backup later":  {ID: "later", Time: started.Truncate(time.Second), Revision: 5},
-		"backup higher": {ID: "higher", Time: started.Add(-2 * time.Hour), Revision: 21},
+		"":       {ID: "seen", Time: started.Add(-time.Minute), Revision: 20},
+		"later":  {ID: "later", Time: started.Truncate(time.Second), Revision: 5},
+		"higher": {ID: "higher", Time: started.Add(-2 * time.Hour), Revision: 21},
 	} {
 		imported := catalog.Snapshot{ID: "import", Line: "imported", Time: started, Revision: 99}
 		o := &Options{Repository: withBackups{snaps: []catalog.Snapshot{imported, b}}, Now: time.Now}
 		x := &execution{parts: newRestoration(o).parts, plan: plan}
-		if got, _, err := x.recheck().findNewWrites(t.Context(), nil); got != want || err != nil {
+		witness, err := x.recheck().findNewWrites(t.Context(), nil)
+		got := ""
+		if witness != nil {
+			got = witness.Name
+		}
+		if got != want || err != nil {
 			t.Errorf("backup %s: the witness is %q, %v; want %q", b.ID, got, err, want)
 		}
 	}

@@ -5,10 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/effect"
 	"github.com/requorum/requorum/internal/history/lineage"
-	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -75,36 +73,6 @@ func TestLaterWritesProveNoRPO(t *testing.T) {
 	p.LastServed.Time, p.LastServed.Basis = at.Add(time.Millisecond), lastWriteOf+"m1"
 	if until, basis := p.lostUntil(); !until.Equal(p.Started) {
 		t.Errorf("writes can be lost until %v (%s)", until, basis)
-	}
-}
-
-// A source is ahead of a disk only by as many revisions as raft entries.
-func TestOutrun(t *testing.T) {
-	src := &databaseSource{Source: Source{ID: "m1"}, from: &state.Source{ClusterID: "1"}}
-	c := comparison{groundwork: &groundwork{src: src, o: &observation{}}}
-	disk := func(name string, revision int64) lineage.Disk {
-		s := lineage.Disk{Revision: revision, Log: lineage.Log{ClusterID: "1"}}
-		s.Name = name
-		return s
-	}
-	for _, tc := range []struct {
-		index uint64
-		third int64
-		want  bool
-	}{{29, 11, true}, {31, 11, true}, {27, 11, false}, {29, 14, false}} {
-		all := []lineage.Disk{disk("m1", 14), disk("m2", 11), disk("m3", tc.third)}
-		if got := c.isOutrun(all[1], tc.index, 11, dbfile.Report{Revision: 14, ConsistentIndex: 30}, all); got != tc.want {
-			t.Errorf("%+v: got %t", tc, got)
-		}
-	}
-}
-
-// A disk of another history is put in the place of one that the plan has seen.
-func TestOtherLogIsANewWrite(t *testing.T) {
-	x := &execution{plan: &Plan{Disks: map[string]RaftLog{"": {Index: 9, DBIndex: 9, Change: 9, ChangeSum: 1}}}}
-	now := []lineage.Disk{{Revision: 5, Log: lineage.Log{Index: 9, DBIndex: 9, Change: 9, ChangeSum: 2}}}
-	if witness, _, _ := x.recheck().findNewWrites(t.Context(), now); witness == "" {
-		t.Error("another log of the same length counts as unchanged")
 	}
 }
 

@@ -1,96 +1,111 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/effect"
+	"github.com/requorum/requorum/internal/history/forks"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/history/state"
 )
 
 // This file finds the disks and backups that seem to be behind a source, but are of another history.
 
-// findForkedDisk returns the first disk that has another history than the source. Without one, it returns own, with a
-// doubt if a comparison could not decide.
+// findForkedDisk applies [forks.Find], and returns the opened disk that has another history than the source. Without
+// such a disk, it returns own, with a doubt if a comparison could not decide.
 func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []lineage.Disk) knownState {
-	for i, s := range disks {
-		if s.Passed == lineage.Outvoted && s.Name != c.src.ID {
-			own.doubt = s.Name + " has other data at the same raft index, and was outvoted"
-		}
-		if c.src.Kind == "survivor" && c.src.ID == s.Name || s.IsBlank() ||
-			s.Passed != "" && s.Passed != lineage.Lacking || slices.ContainsFunc(disks[:i], s.HasHashOf) {
-			continue
-		}
-		isSuspect := c.isSuspect(s, disks[0]) || c.isOutrun(s, s.Log.DBIndex, s.Revision, own.report, disks)
-		switch {
-		case isSuspect:
-		case s.Log.ClusterID != c.src.from.ClusterID:
-			if s.Log.ClusterID != "" && c.src.from.ClusterID != "" {
-				own.doubt = cmp.Or(own.doubt, "the disk of "+s.Name+" has another cluster id, and was not compared")
-			}
-			continue
-		case s.Log.DBBytes > cluster.SmallDatabase:
-			isAbreast := slices.ContainsFunc(disks[:i], s.IsPeer) || slices.ContainsFunc(disks[:i], s.EndedWith)
-			if c.src.Kind != state.KindStore && (!isAbreast || c.disks.lacksWritesOf(ctx, disks[0], s)) {
-				own.doubt = cmp.Or(own.doubt, "the disk of "+s.Name+" stopped earlier, and is too large to be compared")
-			}
-			continue
-		}
-		known, fork, err := c.compareDisk(ctx, s, disks, own.report, isSuspect)
-		index, revision := known.report.ConsistentIndex, known.Revision
-		if m := c.src.from.Manifest; s.Log.Term < c.src.Term || m != nil && s.Log.Term < m.RaftTerm {
-			// A later leader may have replaced the end of its log.
-			index, revision = s.Log.DBIndex, s.Revision
-		}
-		switch {
-		case err != nil:
-			own.doubt = fmt.Sprintf("the disk of %s could not be compared: %v", s.Name, err)
-		case fork == effect.PossibleFork && i == 0 && isSuspect && s.Log.ClusterID != c.src.from.ClusterID &&
-			s.Log.ClusterID != "" && c.src.Kind == state.KindStore, // an earlier cluster has run again
-			fork == effect.ProvenFork, c.isOutrun(s, index, revision, own.report, disks):
-			known.forked = s.Name
-			return known
-		case fork == effect.PossibleFork:
-			own.doubt = decide.DescribePossibleFork("the disk of " + s.Name)
-		}
+	if len(disks) == 0 {
+		return own
 	}
+
+	reader := &forkReader{comparison: c, ranked: disks, source: own.report}
+	found := forks.Find(ctx, c.gatherForkFacts(own.report, disks), reader)
+	if found.Verdict == forks.Forked {
+		disk := reader.lastOpened
+		disk.forked = found.Disk
+		return disk
+	}
+
+	own.doubt = describeForkDoubt(found)
 	return own
 }
 
-// isSuspect reports whether a disk shows a sign of another history than the source and the best disk. An earlier state
-// of the source's history was not written to later. A vote can be, a moment after the others.
-func (c comparison) isSuspect(s, best lineage.Disk) bool {
-	last := findLastRestore(c.groundwork).Source
-	if s.Name == best.Name && c.src.Kind == state.KindStore && s.Log.ClusterID != c.src.from.ClusterID &&
-		last.Kind != "" && s.Revision > last.Revision {
-		return true // it has returned, with more than the last restore has installed
+// gatherForkFacts returns what is known of the ranked disks, and of the source, whose database whole describes.
+func (c comparison) gatherForkFacts(whole dbfile.Report, disks []lineage.Disk) forks.Facts {
+	source := forks.Source{
+		IsBackup:    c.src.Kind == state.KindStore,
+		IsDisk:      c.src.Kind == "survivor",
+		HasCaptured: c.src.Captured != 0,
+		ID:          c.src.ID,
+		Origin:      c.src.ID,
+		ClusterID:   c.src.from.ClusterID,
+		Time:        c.src.Time,
+		Term:        c.src.Term,
+		Position:    forks.Position{Index: whole.ConsistentIndex, Revision: whole.Revision},
 	}
-	return s.Log.Written.After(c.src.Time.Add(time.Second)) || c.o.isSplitOff(s.Name) || c.o.isSplitOff(best.Name) ||
-		s.HasOtherLog(best)
+	if m := c.src.from.Manifest; m != nil {
+		source.Term = max(source.Term, m.RaftTerm)
+		if m.Member != nil {
+			source.Origin = m.Member.Name
+		}
+	}
+
+	facts := forks.Facts{Source: source, Disks: disks, Serves: len(c.o.healthy) > 0, SplitOff: map[string]bool{}}
+	for _, d := range disks {
+		facts.SplitOff[d.Name] = c.o.isSplitOff(d.Name)
+	}
+
+	restored := findLastRestore(c.groundwork).Source
+	if restored.Kind != "" {
+		facts.Restored = &restored.Revision
+	}
+
+	return facts
 }
 
-// isOutrun reports whether the source has a revision that a disk cannot reach, although each raft entry can add one.
-// The disk has a revision at a raft index. If a third member confirms the source, only the disk is wrong.
-func (c comparison) isOutrun(s lineage.Disk, index uint64, revision int64, source dbfile.Report,
-	all []lineage.Disk) bool {
-	origin := c.src.ID
-	if m := c.src.from.Manifest; m != nil && m.Member != nil {
-		origin = m.Member.Name
+// A forkReader is the [forks.Reader] that asks the hosts.
+type forkReader struct {
+	comparison
+	ranked     []lineage.Disk
+	source     dbfile.Report
+	lastOpened knownState
+}
+
+func (r *forkReader) Compare(ctx context.Context, d forks.Candidate) (forks.Contents, error) {
+	known, fork, err := r.compareDisk(ctx, d.Disk, r.ranked, r.source, d.IsSuspect)
+	r.lastOpened = known
+
+	end := forks.Position{Index: known.report.ConsistentIndex, Revision: known.Revision}
+	return forks.Contents{Fork: fork, End: end}, err
+}
+
+func (r *forkReader) LacksLastWrite(ctx context.Context, best, other lineage.Disk) bool {
+	return r.disks.lacksWritesOf(ctx, best, other)
+}
+
+// describeForkDoubt returns for a person why a disk may have another history, or "".
+func describeForkDoubt(found forks.Finding) string {
+	disk := "the disk of " + found.Disk
+
+	switch found.Verdict {
+	case forks.PossiblyForked:
+		return decide.DescribePossibleFork(disk)
+	case forks.Outvoted:
+		return found.Disk + " has other data at the same raft index, and was outvoted"
+	case forks.Unreadable:
+		return fmt.Sprintf("%s could not be compared: %v", disk, found.Err)
+	case forks.SkippedOtherCluster:
+		return disk + " has another cluster id, and was not compared"
+	case forks.SkippedLarge:
+		return disk + " stopped earlier, and is too large to be compared"
 	}
-	confirms := func(o lineage.Disk) bool {
-		return o.Passed == "" && o.Name != s.Name && o.Name != origin && o.Revision > revision
-	}
-	return len(c.o.healthy) == 0 && c.src.Captured == 0 && // captured changes have no raft index
-		s.Log.ClusterID != "" && s.Log.ClusterID == c.src.from.ClusterID &&
-		!slices.ContainsFunc(all, confirms) &&
-		revision+int64(source.ConsistentIndex-min(source.ConsistentIndex, index)) < source.Revision
+
+	return ""
 }
 
 // compareStopped returns a doubt if a stopped member may have another history than own, or "". findLater describes

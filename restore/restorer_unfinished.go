@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/interim"
 	"github.com/requorum/requorum/internal/history/state"
 )
 
@@ -49,99 +50,80 @@ func (u *outdatedRun) mark(plan *Plan) {
 	plan.Notes = append(plan.Notes, u.note())
 }
 
-// judgeUnfinished decides whether a restore resumes an unfinished run. It returns nil if so, and if resuming it reports
-// what to do instead. The error is a [Refusal] if a person has to decide.
+// judgeUnfinished applies [interim.JudgeUnfinished] to the last run. It returns nil if the run keeps its plan: the
+// caller then resumes the run, or reports why it cannot. The error is a [Refusal] if a person has to decide.
 func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outdatedRun, error) {
-	plan := last.Plan
-	isAtWork := last.Lock != nil && !last.LockDead && r.TakeOver != plan.Run
-	if plan.Format > newestFormat || plan.Abandoned || isAtWork {
-		return nil, nil
-	}
-	if err := r.roster.checkHeldAgents(&plan); err != nil {
-		return nil, err
-	}
-	states, errs, err := r.fleet.inspectHosts(ctx, plan.Run, false, true)
-	if err != nil || len(errs) > 0 {
-		return nil, err
-	}
-	if by, err := r.findLeftBehind(ctx, plan, states); err != nil || by != "" {
-		if err != nil || slices.ContainsFunc(last.Members, func(n string) bool { return states[n].Place != PlaceUnknown }) {
-			return nil, err
-		}
-		return &outdatedRun{plan: plan, opened: true, why: "the members that it left behind have other data by now"}, nil
-	}
-	u := &outdatedRun{plan: plan, opened: plan.opened(states)}
-	if plan.Live != nil && !u.opened && r.findDifference(plan) == "" && !r.isLive && noneExchanged(states) {
-		return nil, nil // it adds whatever was written since
-	}
-	if u.opened {
-		if u.why = r.findObstacle(plan, states); u.why == "" {
-			u.why = r.findDamage(ctx, plan, states)
-		}
-		mayLackQuorum := plan.Kind == PlanReplace && slices.ContainsFunc(r.targets(), func(m Placed) bool {
-			return m.Name != plan.Replace.Member && states[m.Name].Stopped()
-		})
-		if u.why == "" && !mayLackQuorum && !r.roster.needsNewHold(&plan, states) {
-			return nil, nil
-		}
-	}
-	now := r.with(func(c *call) { c.answers = c.answers.or(plan.Request.Answers) })
-	o, err := now.fleet.probeMembers(ctx, plan.Run, false)
-	if err != nil || !u.opened && plan.servesIn(o) { // the new members were started by hand a moment ago
-		return nil, err
-	}
-	quorum := now.fleet.configuredVoters(o).Quorum()
-	u.serves = quorum == decide.QuorumYes
-	switch {
-	case u.why != "":
-		return u, nil
-	case r.roster.needsNewHold(&plan, states) && !u.serves:
-		u.why, u.installed = stoppedAfterRelease, plan.Kind == PlanRestore
-		return u, nil
-	case u.opened && plan.Kind != PlanReplace:
-		return nil, nil
-	case plan.Kind == PlanReplace && (quorum == decide.QuorumNo || len(o.healthy) == 0): // as in checkResumable
-		u.opened, u.why = true, "the cluster has lost its quorum, so no member can be replaced"
-		return u, nil
-	case plan.Kind == PlanReplace && o.servesOther(plan.Replace.ClusterID):
-		u.opened, u.why = true, "another cluster serves now than the one whose member it replaces"
-		return u, nil
-	case plan.Kind == PlanReplace && r.ReplaceHealthy == r.Cluster:
-		u.opened, u.why = true, "the whole cluster is to be replaced"
-		return u, nil
-	case plan.Kind != PlanRestore:
-		return nil, nil
-	case !noneExchanged(states) && len(plan.participants(r.without)) > 0: // no answer would let this call continue
-		return nil, nil
-	}
-	c, err := r.collectInterim(ctx, plan, states)
+	found := &runInspector{restoration: r, last: last}
+	verdict, err := interim.JudgeUnfinished(ctx, found.gatherRun(), found)
 	if err != nil {
 		return nil, err
 	}
-	c.MayServe, c.Serving = quorum != decide.QuorumNo, o.healthy
-	if err := r.assess(decide.Restore, decide.Facts{Unfinished: &c}).Err(); err != nil {
+
+	switch verdict.Action {
+	case interim.Keep:
+		return nil, nil
+	case interim.CheckWrites:
+		return r.judgeByWrites(ctx, found)
+	}
+
+	return &outdatedRun{
+		plan:      last.Plan,
+		why:       found.describeReason(verdict.Reason),
+		opened:    verdict.Action == interim.End,
+		serves:    found.cluster.Serves(),
+		installed: verdict.Reason == interim.NeedsNewHold && last.Plan.Kind == PlanRestore,
+	}, nil
+}
+
+// judgeByWrites applies the rules of [decide.Unfinished] to a restore that has not opened its cluster. Its results are
+// those of judgeUnfinished.
+func (r *restoration) judgeByWrites(ctx context.Context, found *runInspector) (*outdatedRun, error) {
+	plan := found.last.Plan
+	since, err := r.collectInterim(ctx, plan, found.states)
+	if err != nil {
 		return nil, err
 	}
-	if u.why = c.WhyPlanAnew(r.requestFor(decide.Restore)); u.why != "" {
-		return u, nil
+	since.MayServe, since.Serving = found.cluster.Quorum != decide.QuorumNo, found.cluster.Serving
+
+	refusal := r.assess(decide.Restore, decide.Facts{Unfinished: &since}).Err()
+	if refusal != nil {
+		return nil, refusal
 	}
-	return nil, nil
+
+	why := since.WhyPlanAnew(r.requestFor(decide.Restore))
+	if why == "" {
+		return nil, nil
+	}
+
+	return &outdatedRun{plan: plan, why: why, serves: found.cluster.Serves()}, nil
 }
 
 const stoppedAfterRelease = "it has stopped since, and its clients must be held again before it starts"
 
-// findObstacle returns why a run that has started its cluster cannot be resumed, or "".
-func (r *restoration) findObstacle(plan Plan, states map[string]State) string {
-	if lost := plan.lostDir(states); lost != "" {
-		return lost
-	}
-	if _, err := r.fit(plan); err != nil {
+// describeReason returns for a person why the run is not resumed.
+func (in *runInspector) describeReason(reason interim.Reason) string {
+	switch reason {
+	case interim.LeftBehind:
+		return "the members that it left behind have other data by now"
+	case interim.LostDir:
+		return in.last.Plan.lostDir(in.states)
+	case interim.DamagedDir:
+		return in.damage
+	case interim.OtherMembers:
 		return "the members are configured otherwise now"
+	case interim.OtherRequest:
+		return in.findDifference(in.last.Plan)
+	case interim.NeedsNewHold:
+		return stoppedAfterRelease
+	case interim.NoQuorum:
+		return "the cluster has lost its quorum, so no member can be replaced"
+	case interim.OtherCluster:
+		return "another cluster serves now than the one whose member it replaces"
+	case interim.WholeReplaced:
+		return "the whole cluster is to be replaced"
 	}
-	if plan.Kind == PlanRestore && (!r.asksFor(plan) || plan.step(StepProve).Done.IsZero()) {
-		return r.findDifference(plan) // after the proof, another version of etcd is only rejected
-	}
-	return ""
+
+	return string(reason)
 }
 
 // findDamage returns which stopped member of a started cluster cannot start again, or "". No answer is no damage.

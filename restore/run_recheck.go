@@ -14,6 +14,8 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/holdings"
+	"github.com/requorum/requorum/internal/history/interim"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/storage/repository"
@@ -176,26 +178,27 @@ func (x recheck) refuseOvertaken(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("look once more at what the members hold: %w", err)
 	}
-	witness, revision, err := x.findNewWrites(ctx, found)
-	if witness == "" {
+	written, err := x.findNewWrites(ctx, found)
+	if written == nil {
 		return err
 	}
+	witness := describeWitness(*written)
 	if x.isLive { // --replace-healthy was not a person's answer
 		return overtakenError{agents.Refusal{What: witness + " has writes from after the stop, so others have started etcd",
 			Risk: "the drill would lose these writes"}}
 	}
-	interim := decide.Interim{Witness: witness, OfSource: run == ""}
-	if err := x.assessAgain(decide.Facts{Interim: interim}); err != nil {
+	since := decide.Interim{Witness: witness, OfSource: run == ""}
+	if err := x.assessAgain(decide.Facts{Interim: since}); err != nil {
 		return err
 	}
 	if err := x.refuseOutdatedKeys(ctx, found); err != nil {
 		return err
 	}
 	if e := x.plan.Effect; e != nil {
-		e.Later = fmt.Sprintf("what was written after the plan, up to revision %d or more", revision)
+		e.Later = fmt.Sprintf("what was written after the plan, up to revision %d or more", written.Revision)
 		e.Summarize()
 	}
-	x.addNote("%s, and is kept", interim.DescribeWrites())
+	x.addNote("%s, and is kept", since.DescribeWrites())
 	return nil
 }
 
@@ -234,51 +237,76 @@ func (x recheck) refuseOutdatedKeys(ctx context.Context, disks []lineage.Disk) e
 
 // assessUnseenKeys is assessAgain for the fact that the keys of the agents may have changed since the plan.
 func (x recheck) assessUnseenKeys(why string) error {
-	interim := decide.Interim{UnseenSettings: why, LastCopy: x.plan.Source.Kind == "survivor"}
-	return x.assessAgain(decide.Facts{Interim: interim})
+	since := decide.Interim{UnseenSettings: why, LastCopy: x.plan.Source.Kind == "survivor"}
+	return x.assessAgain(decide.Facts{Interim: since})
 }
 
-// findNewWrites returns what has changes that the plan has not seen, and its revision, or "". If too few disks are as
-// the plan saw them, the backups stand in; for a resumed run, collectInterim has looked at these.
-func (x recheck) findNewWrites(ctx context.Context, disks []lineage.Disk) (witness string, revision int64, err error) {
-	known := max(x.plan.Source.Revision, x.plan.diskRevision())
-	var unchanged []lineage.Disk
-	for _, s := range disks {
-		seen, ok := x.plan.Disks[s.Name]
-		isOther := !ok || s.Log.ClusterID != "" && s.Log.ClusterID != seen.ClusterID
-		switch {
-		case s.Log.Change != 0 && (s.Log.Change != seen.Change || seen.ChangeSum != 0 && s.Log.ChangeSum != seen.ChangeSum):
-			return "the raft log of " + s.Name, s.Revision, nil
-		case isOther && s.Revision > 1, s.Revision > known && (!s.IsWhole() || s.Log.Change != seen.Change):
-			return "the database of " + s.Name, s.Revision, nil
-		case ok && s.Log.Change == seen.Change && s.Log.Problem == seen.Problem && s.Log.Damage == seen.Damage:
-			unchanged = append(unchanged, s)
-		}
+// findNewWrites applies [interim.FindWrites], and returns what shows writes that the plan has not seen, or nil. If
+// such writes can neither be shown nor excluded, it adds the doubts to the plan.
+func (x recheck) findNewWrites(ctx context.Context, disks []lineage.Disk) (*interim.Witness, error) {
+	planned := interim.Plan{
+		Disks:      map[string]lineage.Log{},
+		Revision:   max(x.plan.Source.Revision, x.plan.diskRevision()),
+		SourceTime: x.plan.Source.Time,
+		Voters:     x.fleet.size(),
+		IsCopy:     x.Elsewhere != nil,
+		IsResumed:  x.resumed,
 	}
-	if x.disks.describeGap(unchanged) == "" || x.Elsewhere != nil {
-		return "", 0, nil
+	for name, log := range x.plan.Disks {
+		planned.Disks[name] = lineage.Log(log)
 	}
-	if x.resumed {
-		return "", 0, x.noteUnreadable(ctx, unchanged)
+
+	found, err := interim.FindWrites(planned, disks, func() (interim.Stored, error) { return x.listNewlyStored(ctx) })
+	if err != nil {
+		return nil, err
 	}
+	if found.Doubt == nil {
+		return found.Witness, nil
+	}
+
+	for _, store := range found.Doubt.SilentStores {
+		x.addDoubt(holdings.DescribeSilent(store))
+	}
+	return nil, x.noteUnreadable(ctx, found.Doubt.Unchanged)
+}
+
+// listNewlyStored returns what the stores list now, and did not list for the plan.
+func (x recheck) listNewlyStored(ctx context.Context) (stored interim.Stored, err error) {
 	history, err := x.archive.loadStores(ctx)
 	if err != nil {
-		return "", 0, err
+		return stored, err
 	}
+
 	for _, b := range history.snaps {
-		if !x.plan.listed[b.ID] && b.Revision > 1 && (b.Revision >= known || !b.Time.Before(x.plan.Source.Time)) {
-			return "backup " + b.ID, b.Revision, nil
+		if !x.plan.listed[b.ID] {
+			stored.Backups = append(stored.Backups, b)
 		}
 	}
 	for _, s := range history.captured.Streams {
-		if end := s.End(); end.Last > known && !x.plan.listed[fmt.Sprint(s.Name, end.Last)] {
-			return "the capture", end.Last, nil
+		last := s.End().Last
+		if !x.plan.listed[fmt.Sprint(s.Name, last)] {
+			stored.StreamEnds = append(stored.StreamEnds, last)
 		}
 	}
 	for _, e := range repository.StoreErrors(history.err) {
-		x.addDoubt("store " + e.Store + " does not answer, and may have newer backups")
+		stored.Silent = append(stored.Silent, e.Store)
 	}
-	return "", 0, x.noteUnreadable(ctx, unchanged)
+
+	return stored, nil
+}
+
+// describeWitness names for a person what shows new writes.
+func describeWitness(w interim.Witness) string {
+	switch w.Place {
+	case interim.InLog:
+		return "the raft log of " + w.Name
+	case interim.InDatabase:
+		return "the database of " + w.Name
+	case interim.InBackup:
+		return "backup " + w.Name
+	}
+
+	return "the capture"
 }
 
 // noteUnreadable adds a doubt for each disk that differs from what the plan saw, and does not show how. That puts a

@@ -95,12 +95,17 @@ func (all Stores) Doubts() (doubts []string) {
 	for _, s := range all {
 		switch {
 		case s.State == Unreachable, s.State == Obscured:
-			doubts = append(doubts, fmt.Sprintf("store %s does not answer, and may have newer backups", s.Name))
+			doubts = append(doubts, DescribeSilent(s.Name))
 		case slices.Contains(all.Emptied(), s.Name):
 			doubts = append(doubts, fmt.Sprintf("store %s is empty, and may have newer backups if it is not mounted", s.Name))
 		}
 	}
 	return doubts
+}
+
+// DescribeSilent returns the doubt about a store that does not answer.
+func DescribeSilent(store string) string {
+	return "store " + store + " does not answer, and may have newer backups"
 }
 
 // Unseen returns why the backups of each store that is not [Known] could not be read.

@@ -1,0 +1,219 @@
+package interim
+
+import (
+	"context"
+
+	"github.com/requorum/requorum/internal/history/decide"
+)
+
+// This file decides what a command does with an interrupted run.
+//
+// A run stops the members, exchanges their data dirs for new ones, starts them, and proves their data. It is "opened"
+// as soon as clients may have used its new cluster. A run can hold agents such as Patroni, so that they do not act on
+// the restored data before the run releases them.
+
+// A Run is an unfinished run, and how the present command differs from it. A rollback is neither a restore nor a
+// replacement.
+type Run struct {
+	IsRestore     bool
+	IsReplacement bool // it replaces one member of a cluster that serves
+	IsLiveDrill   bool // it is a restore of the cluster's own present data
+	IsProven      bool // its new members have passed the proof
+
+	HasNewerFormat bool // a later version of requorum has planned it
+	IsAbandoned    bool // it is being undone
+	IsAtWork       bool // its process is alive, and the command does not take the run over
+
+	Command Command
+}
+
+// A Command is what the present command asks for, compared with an unfinished run.
+type Command struct {
+	IsLiveDrill     bool
+	ReplacesHealthy bool // --replace-healthy
+	HasOtherSource  bool
+	HasOtherVersion bool // of etcd
+	HasOtherMembers bool // in the configuration, or by --without
+	LeavesOutMember bool // --without names a member that takes part in the run
+}
+
+// Hosts are what the journals and data dirs on the hosts show about a run.
+type Hosts struct {
+	HasSilent bool // a host does not answer; the other fields are zero then
+
+	// IsLeftBehind means that a later run has ended this run on some members, while the rest were unreachable.
+	IsLeftBehind bool
+	// HasLeftDirs means that a member on which the run is unfinished still has data dirs that the run recognises.
+	HasLeftDirs bool
+
+	IsOpened       bool
+	HasExchanged   bool // at least one member no longer has its old data dir in place
+	HasLostDir     bool // a member of the opened run is left out, or lacks its new data dir
+	IsOtherStopped bool // the run is a replacement, and another member than the replaced one is stopped
+	NeedsNewHold   bool // a member is stopped, and its data may not hold the agents when it starts again
+}
+
+// A Cluster is what the members answer now.
+type Cluster struct {
+	Quorum  decide.Quorum
+	Serving []string // the client URLs at which members serve
+	IsOfRun bool     // the cluster that the run has built serves
+	IsOther bool     // the run is a replacement, and another cluster serves than the one that it was planned for
+}
+
+// Serves reports whether the cluster is known to have a quorum.
+func (c Cluster) Serves() bool { return c.Quorum == decide.QuorumYes }
+
+// An Inspector gathers the facts that cost requests. Each method is called at most once, and InspectHosts first.
+type Inspector interface {
+	InspectHosts(ctx context.Context) (Hosts, error)
+	// HasDamagedDir reports whether a stopped member cannot start again. No answer is no damage.
+	HasDamagedDir(ctx context.Context) bool
+	ProbeCluster(ctx context.Context) (Cluster, error)
+}
+
+// An Action is what happens to an unfinished run.
+type Action string
+
+const (
+	// Keep leaves the run and its plan as they are. The command resumes the run, or reports why it cannot.
+	Keep Action = "keep"
+	// Replan gives the run a new plan. It keeps its id, journals and locks.
+	Replan Action = "replan"
+	// End ends the run. The command then plans another run.
+	End Action = "end"
+	// CheckWrites means that the action depends on whether the old cluster has served since the plan. The rules of
+	// [decide.Unfinished] keep the run, give it a new plan, or refuse.
+	CheckWrites Action = "check writes"
+)
+
+// A Reason is why a run ends, or gets a new plan.
+type Reason string
+
+const (
+	LeftBehind    Reason = "left behind"
+	LostDir       Reason = "lost dir"
+	DamagedDir    Reason = "damaged dir"
+	OtherMembers  Reason = "other members"
+	OtherRequest  Reason = "other source or version"
+	NeedsNewHold  Reason = "needs a new hold"
+	NoQuorum      Reason = "no quorum"
+	OtherCluster  Reason = "other cluster"
+	WholeReplaced Reason = "whole cluster is replaced"
+)
+
+// A Verdict is the result of [JudgeUnfinished].
+type Verdict struct {
+	Action Action
+	Reason Reason // with End and Replan
+}
+
+// JudgeUnfinished decides what a command does with an unfinished run. Its errors are those of the inspector.
+func JudgeUnfinished(ctx context.Context, run Run, ask Inspector) (Verdict, error) {
+	// Such a run is not this command's to change.
+	if run.HasNewerFormat || run.IsAbandoned || run.IsAtWork {
+		return Verdict{Action: Keep}, nil
+	}
+
+	hosts, err := ask.InspectHosts(ctx)
+	switch {
+	case err != nil:
+		return Verdict{}, err
+	case hosts.HasSilent: // no run is given up while one of its hosts is unseen
+		return Verdict{Action: Keep}, nil
+	case hosts.IsLeftBehind && hosts.HasLeftDirs: // a person must deal with these dirs first
+		return Verdict{Action: Keep}, nil
+	case hosts.IsLeftBehind:
+		return Verdict{End, LeftBehind}, nil
+	case hosts.IsOpened:
+		return judgeOpened(ctx, run, hosts, ask)
+	}
+
+	return judgeUnopened(ctx, run, hosts, ask)
+}
+
+// judgeOpened judges a run whose new cluster may have taken writes. It cannot begin again, so it is kept or ended.
+func judgeOpened(ctx context.Context, run Run, hosts Hosts, ask Inspector) (Verdict, error) {
+	obstacle := findObstacle(ctx, run, hosts, ask)
+	if obstacle == "" && !hosts.NeedsNewHold && !hosts.IsOtherStopped {
+		return Verdict{Action: Keep}, nil
+	}
+
+	// The cluster is asked after an obstacle, too, because the way to end a run depends on whether its cluster serves.
+	cluster, err := ask.ProbeCluster(ctx)
+	switch {
+	case err != nil:
+		return Verdict{}, err
+	case obstacle != "":
+		return Verdict{End, obstacle}, nil
+	case hosts.NeedsNewHold && !cluster.Serves(): // only a new plan writes a new hold
+		return Verdict{End, NeedsNewHold}, nil
+	case run.IsReplacement:
+		return judgeReplacement(run.Command, cluster), nil
+	}
+
+	return Verdict{Action: Keep}, nil
+}
+
+// findObstacle returns why an opened run cannot be resumed, or "".
+func findObstacle(ctx context.Context, run Run, hosts Hosts, ask Inspector) Reason {
+	// After the proof, the planned version of etcd is known to work. A command that asks for another version then
+	// does not end the run, and is rejected when it tries to resume the run.
+	needsOtherVersion := run.Command.HasOtherVersion && !run.IsProven
+	needsOtherDatabase := run.Command.HasOtherSource || needsOtherVersion
+
+	switch {
+	case hosts.HasLostDir:
+		return LostDir
+	case run.Command.HasOtherMembers:
+		return OtherMembers
+	case run.IsRestore && needsOtherDatabase:
+		return OtherRequest
+	case ask.HasDamagedDir(ctx):
+		return DamagedDir
+	}
+
+	return ""
+}
+
+// judgeUnopened judges a run whose new cluster has not served, as far as the hosts show.
+func judgeUnopened(ctx context.Context, run Run, hosts Hosts, ask Inspector) (Verdict, error) {
+	// Before its exchange, a live drill adds all later writes to its data, so that its plan cannot be outdated.
+	command := run.Command
+	onlyResumes := !command.HasOtherSource && !command.HasOtherVersion && !command.IsLiveDrill
+	if run.IsLiveDrill && onlyResumes && !hosts.HasExchanged {
+		return Verdict{Action: Keep}, nil
+	}
+
+	cluster, err := ask.ProbeCluster(ctx)
+	switch {
+	case err != nil:
+		return Verdict{}, err
+	case cluster.IsOfRun: // the new members were started by hand a moment ago
+		return Verdict{Action: Keep}, nil
+	case hosts.NeedsNewHold && !cluster.Serves():
+		return Verdict{Replan, NeedsNewHold}, nil
+	case run.IsReplacement:
+		return judgeReplacement(command, cluster), nil
+	case !run.IsRestore: // a rollback must be finished first
+		return Verdict{Action: Keep}, nil
+	case hosts.HasExchanged && command.LeavesOutMember: // only a rollback helps, whatever was written since
+		return Verdict{Action: Keep}, nil
+	}
+
+	return Verdict{Action: CheckWrites}, nil
+}
+
+// judgeReplacement ends the replacement of a member if the cluster that the member should join is gone or given up.
+func judgeReplacement(command Command, cluster Cluster) Verdict {
+	switch {
+	case cluster.Quorum == decide.QuorumNo || len(cluster.Serving) == 0:
+		return Verdict{End, NoQuorum}
+	case cluster.IsOther:
+		return Verdict{End, OtherCluster}
+	case command.ReplacesHealthy:
+		return Verdict{End, WholeReplaced}
+	}
+
+	return Verdict{Action: Keep}
+}
