@@ -105,9 +105,36 @@ func (h hold) adviseSplit(s *scope) string {
 		h.Split, h.Replaced, s.word())
 }
 
+// advise returns how to choose between the two primaries.
+func (p primaryPair) advise(s *scope) string {
+	later := ""
+	if p.isSecondLater() {
+		later = fmt.Sprintf(", or has followed one, on the LATER timeline %d", p.second.lastSeen.Timeline)
+	}
+
+	return fmt.Sprintf("%s was a primary when it lost etcd, and %s has been a primary too%s: each may have rows "+
+		"that the other lacks. Keep the one that your clients used last. Copy both data directories, stop Patroni "+
+		"and PostgreSQL on the one to give up, let Patroni run on the other, and run the restore again with "+
+		"--accept-unverified %s", p.last.label, p.second.label, later, s.word())
+}
+
+// adviseCopyInHold returns a further sentence for the nodes of a held scope that Patroni may rewind, or "".
+func (r *release) adviseCopyInHold(s *sample) string {
+	awaited := r.base.Silence
+	if r.givesUp || s.scope.keys["leader"] != nil { // the primary may lack the rows of a silent node
+		awaited = nil
+	}
+
+	nodes := r.base.atRisk(s.answers, r.furthest, awaited, r.done.Gone)
+	if len(nodes) == 0 {
+		return ""
+	}
+	return ". " + adviseCopy(nodes)
+}
+
 // adviseMissing returns why no node is released yet, and what to do.
 func (r *release) adviseMissing(s *sample, h hold, c choice) string {
-	risk := c.risk()
+	risk := c.describeRisk(s.scope)
 	for _, n := range c.missing {
 		if n.err == nil && n.Role == "replica" { // another node could start as a second primary
 			risk += r.adviseRestart(n.Name, n.State)
@@ -130,8 +157,8 @@ func (r *release) adviseMissing(s *sample, h hold, c choice) string {
 	case slices.ContainsFunc(c.missing, func(n contender) bool { return n.evidence == proven && n.isChanging() }):
 		waits = risk + ". Wait for it: a primary stops only when its replicas have its WAL, or after " +
 			"wal_sender_timeout"
-	case c.barred && (r.givesUp || len(c.missing) == 0):
-		waits = strings.Replace(c.doubt, "--accept-unverified", "--accept-unverified "+s.scope.word(), 1)
+	case c.isBarred() && (r.givesUp || len(c.missing) == 0):
+		waits = c.describeDoubt(s.scope)
 	case len(s.scope.members) == 0 && !s.isAnswered():
 		waits = risk + ". Start the nodes, or correct their addresses in rest. If the data of all is lost, first " +
 			"restore PostgreSQL on one node from its own backup, and start Patroni on every node; then continue with " +

@@ -50,17 +50,27 @@ func isOn(node, name string, machine []string) bool {
 	return err == nil && (slices.Contains(machine, u.Hostname()) || slices.Contains(machine, name))
 }
 
-// areGivenUp reports whether there are missing nodes, and --gone gives up each of them. It gives up no node that has
-// answered, and none of a machine that several of all nodes match.
+// areGivenUp reports whether there are missing nodes, and --gone gives up each of them.
 func (r *release) areGivenUp(all []contender, missing ...contender) bool {
-	isGivenUp := map[string]bool{}
+	return areAllAt(missing, r.findGivenUp(all))
+}
+
+// findGivenUp returns the URLs of the nodes that --gone gives up. It gives up no node that has answered, and no node of
+// a machine that several nodes match.
+func (r *release) findGivenUp(all []contender) (urls []string) {
 	for _, machine := range r.done.Gone {
 		there := slices.DeleteFunc(slices.Clone(all), func(n contender) bool { return !r.isOn(n.URL, machine) })
 		if len(there) == 1 && there[0].err != nil && !r.mayCome(there[0]) {
-			isGivenUp[there[0].URL] = true
+			urls = append(urls, there[0].URL)
 		}
 	}
-	return len(missing) > 0 && !slices.ContainsFunc(missing, func(n contender) bool { return !isGivenUp[n.URL] })
+	return urls
+}
+
+// areAllAt reports whether there is at least one node, and each node has one of the URLs.
+func areAllAt(nodes []contender, urls []string) bool {
+	isElsewhere := func(n contender) bool { return !slices.Contains(urls, n.URL) }
+	return len(nodes) > 0 && !slices.ContainsFunc(nodes, isElsewhere)
 }
 
 // offerGivingUp returns the choice to give up the awaited nodes if all are fenced, and otherwise nil. Only a person can

@@ -1,10 +1,8 @@
 package patroni
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -46,7 +44,7 @@ type contender struct {
 	nodeState
 	label      string
 	err        error    // why it does not answer, or nil
-	lastSeen   position // zero if unknown
+	lastSeen   position // the furthest that it has ever reported; zero if unknown
 	evidence   evidence
 	presumed   bool   // only its address speaks for its name
 	leads      bool   // it runs a primary and has the leader key
@@ -57,6 +55,7 @@ type contender struct {
 	volume     volume
 }
 
+// tells reports whether the node reports an LSN now. Its timeline can still be unknown.
 func (c contender) tells() bool { return c.Position.LSN > 0 }
 
 // isChanging reports whether Patroni stops or starts PostgreSQL.
@@ -92,121 +91,4 @@ func (c contender) String() string {
 		return text + ", which does not report its timeline"
 	}
 	return fmt.Sprintf("%s, whose PostgreSQL is in state %q", text, c.State)
-}
-
-// A choice is the node to release, and why it may lack rows.
-type choice struct {
-	best    *contender  // the most advanced node that can be promoted, or nil
-	proven  bool        // the last primary is known, and best has its rows
-	missing []contender // nodes that may have more rows than best, and do not report their positions
-	unknown string      // such a node that may be none of the known ones, or ""
-	barred  bool        // a node that answers is in the way, so no flag helps; doubt says what does
-	doubt   string      // another reason why rows may be missing, or ""
-}
-
-// choose returns the node that was the primary last. then is the last promotion that was known before etcd opened.
-//
-// A primary has every row that its replicas have. So if it is proven to be the last one, no other node has to answer.
-// Otherwise all nodes must report their positions, and one on the newest timeline must have been a primary: if none
-// was, the primary is a node that requorum does not know.
-func choose(nodes []contender, then promotion) (c choice) {
-	told := slices.DeleteFunc(slices.Clone(nodes), func(n contender) bool { return !n.tells() || n.Name == "" })
-	slices.SortStableFunc(told, func(a, b contender) int {
-		return cmp.Or(b.Position.compare(a.Position), cmp.Compare(b.evidence, a.evidence))
-	})
-	var top position
-	var rivals []contender
-	if len(told) > 0 {
-		top, rivals = told[0].Position, findRivals(told[0], nodes, then)
-	}
-	most := noEvidence
-	for _, n := range told {
-		if n.Position.Timeline == top.Timeline {
-			most = max(most, n.evidence)
-		}
-	}
-	c.proven = most == proven
-	for _, n := range nodes {
-		mayBeAhead := top.less(n.lastSeen) || n.evidence == proven && (n.lastSeen.Timeline == 0 ||
-			n.lastSeen.Timeline >= top.Timeline)
-		if (!n.tells() || n.hasVanished()) && (mayBeAhead || !c.proven) ||
-			n.tells() && n.Position.Timeline == 0 && top.Timeline > 0 && (!c.proven || n.evidence == proven) {
-			c.missing = append(c.missing, n)
-		}
-	}
-	if i := slices.IndexFunc(told, func(n contender) bool { return !n.NoFailover }); i >= 0 {
-		c.best = &told[i]
-	}
-	unnamed := slices.IndexFunc(nodes, func(n contender) bool { return n.tells() && n.Name == "" })
-	left := slices.IndexFunc(told, func(n contender) bool { return n.handedOver > 0 && n.handedOver >= top.Timeline })
-	switch {
-	case unnamed >= 0:
-		c.doubt = nodes[unnamed].URL + " has not registered under this address"
-	case len(told) == 0:
-		c.doubt = "no node reports its position"
-	case c.best == nil || c.best.Position.less(top):
-		c.barred, c.doubt = true, told[0].label+" has the newest rows, and its tags forbid a promotion. "+
-			"Remove nofailover or failover_priority in its patroni.yml, and reload its Patroni"
-	case len(rivals) > 0:
-		c.barred, c.doubt = true, adviseChoice(told[0], rivals)
-	case then.isUnaccounted(top, told):
-		c.doubt = fmt.Sprintf("%s was promoted to timeline %d, and the nodes that answer are on %d",
-			cmp.Or(then.Leader, "a node"), then.Timeline, top.Timeline)
-	case left >= 0 && !c.proven:
-		c.doubt = told[left].label + " had stopped before etcd was lost, as in a switchover, or in that moment, " +
-			"so a node that joined after the backup may have succeeded it, and may have newer rows"
-	case most == noEvidence || top.Timeline == 0 && !c.proven:
-		c.doubt = "none of the nodes that answer was the primary, so a node that joined after the backup may be missing"
-	}
-	if c.unknown = findUnknown(nodes, then); c.barred && c.unknown != "" {
-		c.doubt = "FIRST start " + c.unknown + ". Only if it is lost: " + c.doubt
-	}
-	return c
-}
-
-// findUnknown describes the primary of the newest timeline if nothing shows which node that was, or returns "".
-func findUnknown(nodes []contender, then promotion) string {
-	newest, led := int64(0), then.Timeline
-	for _, n := range nodes {
-		if newest = max(newest, n.lastSeen.Timeline); n.evidence > noEvidence {
-			led = max(led, n.lastSeen.Timeline)
-		}
-	}
-	if newest <= led {
-		return ""
-	}
-	return fmt.Sprintf("the primary of timeline %d, which may have joined after the backup", newest)
-}
-
-// isUnaccounted reports whether the promotion began a later timeline than that of top, and its node does not report a
-// position. If it does, the timelines have begun again, as after an upgrade.
-func (p promotion) isUnaccounted(top position, nodes []contender) bool {
-	return top.Timeline > 0 && top.Timeline < p.Timeline &&
-		!slices.ContainsFunc(nodes, func(n contender) bool { return n.Name == p.Leader && n.tells() })
-}
-
-// risk returns why the best node may lack rows, or "".
-func (c choice) risk() string { return c.describeRisk(contender.String) }
-
-// riskOfGone is like risk for nodes that are known to be gone, so it does not say how each fails to answer.
-func (c choice) riskOfGone() string {
-	return c.describeRisk(func(n contender) string { return n.label })
-}
-
-func (c choice) describeRisk(describe func(contender) string) string {
-	missing := c.missing
-	if i := slices.IndexFunc(missing, func(n contender) bool { return n.evidence == proven }); i >= 0 {
-		missing = missing[i : i+1] // with it, the others do not matter
-	}
-	var parts []string
-	for _, n := range missing {
-		parts = append(parts, describe(n))
-	}
-	if len(parts) == 0 {
-		return c.doubt
-	}
-	if c.unknown != "" {
-		parts = append(parts, c.unknown+" (if you give it up, copy its data directory before it starts)")
-	}
-	return "the newest rows may be on " + strings.Join(parts, ", or on ")
 }

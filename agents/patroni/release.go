@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -105,44 +104,6 @@ func (r *release) advance(ctx context.Context, s *sample) {
 	}
 }
 
-// next returns the next changes of a held scope, if there are any, and what the scope waits for.
-func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string) {
-	later := r.done.Later != nil && accepts(*r.done.Later, s.scope.name())
-	accepted, waited := h.Accepted || later, s.at.Sub(r.done.HealthyAt)
-	r.givesUp = (later || h.Accepted && r.done.Later == nil) && !r.identified
-	nodes := r.contenders(s, h, accepted)
-	if len(s.scope.members) == 0 && waited >= r.wait && (h.Unused && !s.isAnswered() || later) {
-		return s.scope.abandon(h), "no node has registered"
-	}
-	if changes, waits = s.identify(accepted); waits != "" {
-		r.identified = r.identified || len(changes) > 0 && s.scope.systemID() != ""
-		return changes, waits
-	}
-	// A primary that requorum cannot ask must not be demoted either.
-	led := s.scope.keys["leader"] != nil
-	split, lost := findSplit(r.contenders(s, h, true), r.base.Then, &h)
-	// A replaced primary that has demoted itself meanwhile would still be rewound.
-	answers := slices.ContainsFunc(nodes, func(n contender) bool { return n.label == h.Replaced && n.err == nil })
-	if split && (!r.givesUp || !lost && !led) || answers && !r.givesUp && !led {
-		if changes = s.scope.remember(h); !led && s.scope.reserved == nil {
-			changes = append(changes, s.scope.change("leader", []byte(noNode)))
-		}
-		return changes, h.adviseSplit(s.scope)
-	}
-	if waits = r.findSecondPrimary(s, nodes); waits != "" && !led && h.Split+h.Released == "" {
-		return nil, waits
-	}
-	changes, waits = r.lead(s, h, nodes)
-	awaited := r.base.Silence
-	if r.givesUp || led { // the primary may lack the rows of a silent node
-		awaited = nil
-	}
-	if advice := adviseCopy(r.base.atRisk(s.answers, r.furthest, awaited, r.done.Gone)); advice != "" {
-		waits += ". " + advice
-	}
-	return changes, waits
-}
-
 // lead returns the next changes on the way to a primary with the leader key, and what the scope waits for.
 func (r *release) lead(s *sample, h hold, nodes []contender) ([]agents.Change, string) {
 	unheard := r.findUnheard(s, h, nodes)
@@ -174,7 +135,7 @@ func (r *release) unfence(s *sample, h hold, primary contender, nodes []contende
 		return nil, "waits for " + primary.label + " to register"
 	}
 	if rivals := findRivals(primary, nodes, r.base.Then); len(rivals) > 0 && s.scope.reserved != nil {
-		return nil, adviseChoice(primary, rivals) + " " + s.scope.word()
+		return nil, adviseChoice(primary, rivals, s.scope)
 	}
 	if s.scope.reserved != nil && primary.evidence != proven {
 		hasLed := r.base.Then == promotion{Timeline: primary.Position.Timeline, Leader: primary.Name}
@@ -185,7 +146,7 @@ func (r *release) unfence(s *sample, h hold, primary contender, nodes []contende
 				return nil, "waits a moment for the position of " + n.label
 			case n.err != nil && (hasLed && !n.hasVanished() || h.Split != ""):
 			case n.err == nil && n.evidence >= primaryData: // a start would make it a second primary
-				return nil, adviseChoice(primary, []contender{n}) + " " + s.scope.word()
+				return nil, adviseChoice(primary, []contender{n}, s.scope)
 			case !r.givesUp && !r.areGivenUp(nodes, n) || r.mayCome(n):
 				if !r.givesUp {
 					r.awaited = slices.DeleteFunc(slices.Clone(nodes), func(o contender) bool {
@@ -238,60 +199,6 @@ func (r *release) describePause() string {
 		"continue, which promotes the last primary", ctlWord(r.dir))
 }
 
-// admit lets the last primary be promoted. Until that node is known, it lets PostgreSQL start where it is down.
-func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, string) {
-	c, waited := choose(nodes, r.base.Then), s.at.Sub(r.done.HealthyAt)
-	if h.Released == "" || h.GivenUp != "" {
-		c = r.hearAll(r.hearOthers(c, nodes, waited), nodes)
-	}
-	for _, n := range nodes { // the fence takes a name, which may belong to another address by now
-		decides := c.best != nil && (n.evidence == proven || n.URL == c.best.URL)
-		if n.presumed && n.tells() && decides && (!r.givesUp || waited < r.wait) {
-			return nil, fmt.Sprintf("waits for %s to register under this address; if that lasts, see Patroni's log there. "+
-				"If it is %s and registers another address, continue with --accept-unverified %s", n.URL, n.Name, s.scope.word())
-		}
-	}
-	if c.best != nil && r.furthest.less(c.best.Position) {
-		r.furthest, r.further = c.best.Position, c.best.Name
-	}
-	// A release that has given rows up is withdrawn if another node may be the better one by now.
-	isOther := func(n contender) bool { return n.err == nil && n.Name != h.Released }
-	regrets := h.GivenUp != "" && (c.best != nil && isOther(*c.best) || slices.ContainsFunc(c.missing, isOther))
-	awaitsVolume := !r.givesUp && h.Mode == nil && s.mayClone(c.missing) &&
-		!slices.ContainsFunc(nodes, contender.mustStart)
-	if awaitsVolume { // the pause keeps the others down, and no one should start them by hand
-		c.missing = slices.DeleteFunc(c.missing, func(n contender) bool { return n.isDown() && !n.isGone() })
-	}
-	h.GivenUp = c.risk()
-	givesUp := r.givesUp
-	if r.areGivenUp(nodes, c.missing...) {
-		givesUp, h.GivenUp = true, c.riskOfGone()
-	}
-	switch {
-	case h.GivenUp == "" && c.proven,
-		c.best != nil && waited >= r.wait &&
-			(h.GivenUp == "" || givesUp && !c.barred && !slices.ContainsFunc(c.missing, r.mayCome)):
-		h.Seen, h.Released = r.findSeen(nodes, *c.best), c.best.Name
-		return s.scope.admit(h, c.best.Name, c.best.Position), "waits for Patroni to promote " + c.best.label +
-			" (if that lasts, see its log there)"
-	case h.GivenUp == "":
-		return nil, "waits a moment for nodes that have not registered"
-	}
-	waits := r.adviseMissing(s, h, c)
-	if flagReleases := c.best != nil && !c.barred && !givesUp; flagReleases || !s.isAnswered() {
-		r.awaited = c.missing
-	}
-	// The pause stays for a moment, because it shows more of the nodes' past than they do after a start.
-	early := waited < r.wait && slices.ContainsFunc(c.missing, func(n contender) bool { return n.err != nil }) &&
-		!slices.ContainsFunc(nodes, contender.mustStart)
-	if !regrets && (h.Mode != nil || early || awaitsVolume || !slices.ContainsFunc(nodes, contender.isDown) ||
-		waited < r.wait && slices.ContainsFunc(nodes, contender.isChanging)) {
-		return nil, waits
-	}
-	h.GivenUp, h.Released = "", ""
-	return s.scope.admit(h, noNode, position{LSN: unreachable}), waits
-}
-
 // mayCome reports whether a node without a position is still waited for after --accept-unverified. The flag is for lost
 // nodes, so it covers none whose Patroni has answered since the flag was given.
 func (r *release) mayCome(n contender) bool {
@@ -332,26 +239,6 @@ func (r *release) end(s *sample, h hold, nodes []contender) ([]agents.Change, st
 		r.furthest = leader.Position
 	}
 	return s.scope.endHold(h, leader.Position.LSN), leader.label + " is the primary"
-}
-
-// identify returns the change that gives the scope the system identifier of its nodes, because Patroni ends on a node
-// with another one as soon as the scope is not paused. waits is "" if the identifiers agree.
-func (s *sample) identify(accepted bool) (changes []agents.Change, waits string) {
-	ids, own := nodesByID{}, s.scope.systemID()
-	ids.addAnswers(s.answers)
-	switch {
-	case len(ids) > 1:
-		return nil, "the nodes belong to different PostgreSQL clusters: " + ids.String() +
-			". Stop Patroni on those that do not belong to the scope, or correct rest in the configuration"
-	case len(ids) == 0 || ids[own] != nil:
-		return nil, ""
-	case own != "" && !accepted:
-		return nil, fmt.Sprintf("the backup has system identifier %s, and the nodes have %s. After a major upgrade "+
-			"that is right: start all nodes, and --accept-unverified %s uses their identifier", own, ids, s.scope.word())
-	}
-	id := slices.Collect(maps.Keys(ids))[0]
-	return s.scope.changesTo(map[string][]byte{"initialize": []byte(id), "history": nil}),
-		"writes the system identifier " + id
 }
 
 // check returns the check that the hold has ended.

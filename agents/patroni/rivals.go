@@ -1,11 +1,8 @@
 package patroni
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/sys/patience"
@@ -13,40 +10,115 @@ import (
 
 // This file finds nodes with histories that exclude each other. Only a person knows which of them the clients used.
 
-// findRivals returns the nodes that answer, and may have rows that they lose if they follow the candidate. Positions
-// order only one history, so a later timeline counts only if something shows that Patroni has begun it.
+// findRivals returns the nodes that answer, and may have rows that they lose if they follow the candidate. then is the
+// last promotion that was known before etcd opened.
 func findRivals(candidate contender, nodes []contender, then promotion) (rivals []contender) {
-	at := candidate.Position
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n contender) bool { return n.label == candidate.label })
-	hasAllRows := !slices.ContainsFunc(others, func(n contender) bool { // as after a switchover
-		return !n.tells() || n.lastSeen.Timeline != at.Timeline-1 || n.lastSeen.LSN > candidate.fork
-	})
-	isElected := candidate.chosen || hasAllRows || isConfirmed(candidate.nodeState, then) ||
-		slices.ContainsFunc(others, func(n contender) bool {
-			// It has followed, or has stopped for a switchover.
-			return n.lastSeen.isKnown() && n.lastSeen.Timeline == at.Timeline ||
-				n.HandedOver && n.evidence > noEvidence && n.lastSeen.Timeline == at.Timeline-1 &&
-					(candidate.fork == 0 || n.lastSeen.LSN <= candidate.fork)
-		})
-	// It was started without standby.signal, or has missed a promotion.
-	isSecond := candidate.evidence >= primaryData && at.Timeline == then.Timeline && then.Leader != "" &&
-		then.Leader != candidate.Name
+	c := candidacy{candidate: candidate, others: others, then: then}
+
 	for _, n := range others {
-		isRival := false
-		switch {
-		case !n.Position.isKnown() || n.Position.Timeline > at.Timeline:
-		case n.isGone() && n.Position == at: // a clone of the candidate, even if a node of its name has led
-		case n.Position.Timeline < at.Timeline:
-			hasLed := candidate.Name == then.Leader && n.Position.Timeline <= then.Timeline && n.evidence < primaryData
-			isRival = !isElected && !hasLed || n.undecided && !candidate.chosen && !hasAllRows
-		case candidate.evidence != proven: // a timeline has one primary, which no replica outruns
-			isRival = n.evidence >= ledTimeline || isSecond || at.less(n.Position)
-		}
-		if isRival {
+		if c.isRival(n) {
 			rivals = append(rivals, n)
 		}
 	}
 	return rivals
+}
+
+// A candidacy is a node that is to lead, and the nodes that would have to follow it.
+type candidacy struct {
+	candidate contender
+	others    []contender
+	then      promotion // the last one that was known before etcd opened
+}
+
+// isRival reports whether the position of another node shows that it may have rows which the candidate lacks.
+func (c candidacy) isRival(n contender) bool {
+	at := c.candidate.Position
+	switch {
+	case !n.Position.isKnown():
+		return false // the caller decides whether to wait for the node
+	case n.Position.Timeline > at.Timeline:
+		return false // the node has replaced the candidate; see findSplit
+	case n.Position.Timeline < at.Timeline:
+		return c.isRivalOnEarlierTimeline(n)
+	default:
+		return c.isRivalOnSameTimeline(n)
+	}
+}
+
+// isRivalOnEarlierTimeline reports whether clients may have used the earlier timeline of a node after the candidate
+// left it, as after a promotion by hand. A later timeline wins only if something shows that Patroni has begun it.
+func (c candidacy) isRivalOnEarlierTimeline(n contender) bool {
+	if c.candidate.chosen || c.hasAllRows() {
+		return false
+	}
+
+	// The node may have run as a primary during an earlier hold, whichever node Patroni had elected before.
+	if n.undecided {
+		return true
+	}
+
+	wasReplicaOfCandidate := c.candidate.Name == c.then.Leader && n.Position.Timeline <= c.then.Timeline &&
+		n.evidence < primaryData
+	return !wasReplicaOfCandidate && !c.isElected()
+}
+
+// isRivalOnSameTimeline reports whether a node may have another history, although its timeline has the same number as
+// the candidate's. That happens if a node was started without standby.signal, or has missed a promotion.
+func (c candidacy) isRivalOnSameTimeline(n contender) bool {
+	at := c.candidate.Position
+
+	// A node that was empty and has exactly the candidate's position is its clone, even if a node of its name has led.
+	isClone := n.isGone() && n.Position == at
+	if isClone || c.candidate.evidence == proven {
+		return false
+	}
+
+	// One history has one primary for each timeline, and no replica is ahead of it.
+	nodeWasPrimary := n.evidence >= ledTimeline
+	nodeIsAhead := at.less(n.Position)
+	timelineHadOtherLeader := at.Timeline == c.then.Timeline && c.then.Leader != "" && c.then.Leader != c.candidate.Name
+	candidateIsSecondPrimary := c.candidate.evidence >= primaryData && timelineHadOtherLeader
+	return nodeWasPrimary || nodeIsAhead || candidateIsSecondPrimary
+}
+
+// hasAllRows reports whether every other node reports a position, and its WAL ends no later than where the candidate's
+// timeline begins, as after a switchover.
+func (c candidacy) hasAllRows() bool {
+	for _, n := range c.others {
+		endsAtFork := c.isOnPreviousTimeline(n) && n.lastSeen.LSN <= c.candidate.fork
+		if !n.tells() || !endsAtFork {
+			return false
+		}
+	}
+	return true
+}
+
+// isElected reports whether etcd or any other node shows that Patroni has begun the candidate's timeline.
+func (c candidacy) isElected() bool {
+	if isConfirmed(c.candidate.nodeState, c.then) {
+		return true
+	}
+
+	for _, n := range c.others {
+		hasFollowed := n.lastSeen.isKnown() && n.lastSeen.Timeline == c.candidate.Position.Timeline
+		if hasFollowed || c.hasStoppedForSwitchover(n) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasStoppedForSwitchover reports whether a node was the primary of the previous timeline, has handed over, and is not
+// known to have written since.
+func (c candidacy) hasStoppedForSwitchover(n contender) bool {
+	wasPreviousPrimary := n.evidence > noEvidence && c.isOnPreviousTimeline(n)
+	hasWALAfterFork := c.candidate.fork > 0 && n.lastSeen.LSN > c.candidate.fork
+	return wasPreviousPrimary && n.HandedOver && !hasWALAfterFork
+}
+
+func (c candidacy) isOnPreviousTimeline(n contender) bool {
+	return n.lastSeen.Timeline == c.candidate.Position.Timeline-1
 }
 
 // isConfirmed reports whether etcd has known the timeline of a primary, or all nodes accept it in failsafe mode.
@@ -116,75 +188,6 @@ func (r *release) noticeForks(ctx context.Context, s *sample, h hold) {
 			}
 		}
 	}
-}
-
-// adviseChoice returns how to choose between a candidate and its rivals.
-func adviseChoice(candidate contender, rivals []contender) string {
-	var names []string
-	for _, n := range rivals {
-		at := "stopped as a primary"
-		if n.Position.isKnown() {
-			at = n.Position.String()
-		}
-		names = append(names, n.label+" ("+at+")")
-	}
-	return fmt.Sprintf("%s may have rows that %s (%s) lacks, as after a failover or a promotion by hand. Keep the node "+
-		"that your clients used last: on each other one, stop Patroni and PostgreSQL, and copy the data directory. Then "+
-		"continue with --accept-unverified", strings.Join(names, " and "), candidate.label, candidate.Position)
-}
-
-// findSplit reports whether a primary runs although another node has replaced it, and records that in h. lost reports
-// that no node of the other side answers.
-func findSplit(nodes []contender, then promotion, h *hold) (found, lost bool) {
-	nodes = slices.Clone(nodes)
-	slices.SortStableFunc(nodes, func(a, b contender) int {
-		return cmp.Or(cmp.Compare(a.lastSeen.Timeline, b.lastSeen.Timeline), cmp.Compare(a.evidence, b.evidence))
-	})
-	i := slices.IndexFunc(nodes, contender.isPrimary)
-	if i < 0 {
-		return false, false
-	}
-	primary, lost, split := nodes[i], true, ""
-	if then.isUnaccounted(primary.Position, nodes) {
-		h.Successor = cmp.Or(then.Leader, "another node")
-		split = fmt.Sprintf("%s was promoted to timeline %d", h.Successor, then.Timeline)
-	}
-	for _, n := range nodes[i+1:] {
-		if n.isPrimary() || n.lastSeen.Timeline > primary.Position.Timeline && primary.Position.Timeline > 0 {
-			split, lost = fmt.Sprintf("%s was on timeline %d", n.label, n.lastSeen.Timeline), lost && n.err != nil
-			h.Successor = n.label
-		}
-	}
-	if split != "" {
-		h.Replaced, h.Split = primary.label, fmt.Sprintf("%s was found running as a primary on timeline %d, but %s",
-			primary.label, primary.Position.Timeline, split)
-	}
-	return split != "", lost
-}
-
-// findSecondPrimary returns what to do if another node has been a primary beside the last one, as after a promotion by
-// hand; else "". Nothing shows which of the two the clients have used, so a person must choose.
-func (r *release) findSecondPrimary(s *sample, nodes []contender) string {
-	last, known := r.base.primary()
-	i := slices.IndexFunc(nodes, func(n contender) bool { return known && n.URL == last.URL && n.err == nil })
-	if i < 0 {
-		return ""
-	}
-	for _, n := range nodes {
-		own := nodes[i].lastSeen.Timeline
-		isRival := r.findings[n.URL].Wrote || own > 0 && n.lastSeen.Timeline > own && r.base.node(n.URL).Seen == 0
-		if isRival && n.URL != "" && (n.err == nil || !r.givesUp || r.mayCome(n)) {
-			later := ""
-			if own > 0 && n.lastSeen.Timeline > own {
-				later = fmt.Sprintf(", or has followed one, on the LATER timeline %d", n.lastSeen.Timeline)
-			}
-			return fmt.Sprintf("%s was a primary when it lost etcd, and %s has been a primary too%s: each may have rows "+
-				"that the other lacks. Keep the one that your clients used last. Copy both data directories, stop Patroni "+
-				"and PostgreSQL on the one to give up, let Patroni run on the other, and run the restore again with "+
-				"--accept-unverified %s", nodes[i].label, n.label, later, s.scope.word())
-		}
-	}
-	return ""
 }
 
 // noticeWriters asks the disks where answers are missing: for their timelines, and whether a node has written as a
