@@ -197,6 +197,8 @@ type Baseline struct {
 	Missing []string        `json:"missing,omitempty"` // expected programs that did not answer
 	Detail  string          `json:"detail,omitempty"`  // a sentence for a person, or ""
 	Data    json.RawMessage `json:"data,omitempty"`    // what the kind needs in Verify
+	// Short is Detail without its background, for the default output. If it is empty, all of Detail is shown.
+	Short string `json:"short,omitempty"`
 	// Gone are those of Missing that [Known].Gone gives up. They are not stored, because that counts for one call.
 	Gone []string `json:"-"`
 	// Awaited describes each program that must report before a leader is chosen, for a person to confirm that the list

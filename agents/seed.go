@@ -24,6 +24,9 @@ type Seeder interface {
 type Seed struct {
 	Keys map[string][]byte // without a lease; nil if the programs need none
 	Note string            // what the operator should know of the values, or ""
+	// ShortNote is Note without its background, for the default output of a restore from a backup or a disk. If it is
+	// empty, all of Note is shown.
+	ShortNote string
 }
 
 // A PatroniNode is what a Patroni node has on its disk. Its fields are those of local.PatroniNode, so that Go can

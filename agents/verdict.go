@@ -46,4 +46,6 @@ type Check struct {
 	OK      bool    `json:"ok"`
 	Detail  string  `json:"detail"`
 	Seconds float64 `json:"seconds"` // from healthy etcd until the check was first OK; 0 while it is not OK
+	// Short is Detail without its background, for the default output. If it is empty, all of Detail is shown.
+	Short string `json:"-"`
 }

@@ -131,7 +131,7 @@ func (a *Agent) Gate(_ context.Context, known agents.Known) (agents.Baseline, er
 		return agents.Baseline{}, fmt.Errorf("remember who is expected under %s: %w", a.leases, err)
 	}
 	return agents.Baseline{Detail: s.describe() + "; nothing to ask: what they write afterwards is their proof",
-		Data: data}, nil
+		Short: s.describe(), Data: data}, nil
 }
 
 // lease decodes one Lease object.

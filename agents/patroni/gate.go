@@ -264,6 +264,7 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 		}
 	}
 	base.Detail, base.Warnings = known.describe(answers), known.warnings(answers)
+	base.Short = known.describePrimary(answers)
 	if known.Hostless {
 		base.Awaited = known.describeNodes(answers)
 	}
@@ -422,18 +423,25 @@ func (w answer) nodeState(name string) nodeState {
 
 // describe returns what the agents answered, for a person.
 func (b *baseline) describe(answers []answer) string {
-	said := []string{"the last primary is not known yet, and no node is promoted until it is"}
-	if last, ok := b.primary(); ok {
-		said[0] = last.label() + " was the primary, and will be again"
+	return strings.Join(append([]string{b.describePrimary(answers)}, b.describeNodes(answers)...), "; ")
+}
+
+// describePrimary returns which node will be the primary.
+func (b *baseline) describePrimary(answers []answer) string {
+	last, isKnown := b.primary()
+	switch {
+	case isKnown:
+		text := last.label() + " was the primary, and will be again"
 		if slices.ContainsFunc(answers, func(w answer) bool { return w.err != nil && !b.excludes(w.base) }) {
-			said[0] += ", unless a disk or an answer shows a successor"
+			text += ", unless a disk or an answer shows a successor"
 		}
-	} else if b.Unused {
-		said[0] = "the backup has no member of it, and no node answers"
-	} else if b.lacksOnlyGoneNodes(answers) {
-		said[0] = "the last primary may be gone, so the most advanced remaining node is promoted"
+		return text
+	case b.Unused:
+		return "the backup has no member of it, and no node answers"
+	case b.lacksOnlyGoneNodes(answers):
+		return "the last primary may be gone, so the most advanced remaining node is promoted"
 	}
-	return strings.Join(append(said, b.describeNodes(answers)...), "; ")
+	return "the last primary is not known yet, and no node is promoted until it is"
 }
 
 // describeNodes returns a phrase about each node of the scope.

@@ -313,7 +313,8 @@ func (p *proof) verdict() (v agents.Verdict) {
 		return v
 	}
 	loss := p.loss(p.now)
-	c := agents.Check{Name: agents.CheckBaseline, OK: loss.verdict == agents.NoLoss, Detail: loss.detail}
+	c := agents.Check{Name: agents.CheckBaseline, OK: loss.verdict == agents.NoLoss, Detail: loss.detail,
+		Short: loss.short}
 	if c.OK {
 		c.Seconds = p.now.at.Sub(p.done.HealthyAt).Seconds()
 	}
@@ -332,7 +333,8 @@ func (p *proof) addStoredLoss(v *agents.Verdict) {
 		return
 	}
 	if g := p.base.findGap(p.now); g != nil {
-		v.OK, v.Checks = false, append(v.Checks, agents.Check{Name: agents.CheckBaseline, Detail: g.String()})
+		v.OK = false
+		v.Checks = append(v.Checks, agents.Check{Name: agents.CheckBaseline, Detail: g.String(), Short: g.short()})
 		if p.done.Revision == 0 {
 			v.Verdict = agents.DataLossSuspected
 		}
@@ -371,6 +373,7 @@ func (p *proof) staysIdle() bool {
 type lossVerdict struct {
 	verdict string
 	detail  string
+	short   string // see [agents.Check].Short
 	node    string // that had the missing WAL, or ""
 }
 
@@ -408,7 +411,7 @@ func (p *proof) loss(s *sample) lossVerdict {
 		return lossOn(h.Replaced, "%s", h.Split)
 	}
 	if g := p.base.findGap(s); g != nil {
-		return lossOn(g.Mark.Node, "%s", g)
+		return lossVerdict{verdict: agents.DataLossSuspected, detail: g.String(), short: g.short(), node: g.Mark.Node}
 	}
 	if !want.isKnown() {
 		return lossOf(agents.Converged, "no node had reported its position: loss is unknown")

@@ -110,9 +110,12 @@ func (a *Scope) only(wanted func(url string) bool) *Scope {
 	return &some
 }
 
-// unreadNote is the note on settings that cannot be read. It is the same for all scopes, so that it is shown once.
-const unreadNote = "older settings may be used, also for synchronous_mode, unless you give --patroni-config. Check " +
-	"them afterwards with `patronictl edit-config`" + advice.InDetail + "the settings cannot be read from every node, " +
+// shortUnreadNote is the note on settings that cannot be read. It is the same for all scopes, so that it is shown once.
+const shortUnreadNote = "older settings may be used, also for synchronous_mode, unless you give --patroni-config. " +
+	"Check them afterwards with `patronictl edit-config`"
+
+// unreadNote is shortUnreadNote with its background.
+const unreadNote = shortUnreadNote + advice.InDetail + "the settings cannot be read from every node, " +
 	"or differ. They include standby_cluster and slots. " + protectedNote + ". When a restore begins, " +
 	"--patroni-config SCOPE=FILE takes them from a node's patroni.dynamic.json: copy that file before you start its " +
 	"Patroni, which overwrites it"
@@ -140,9 +143,10 @@ func (a *Scope) newerSettings(ctx context.Context, opt agents.Options) (seed age
 	case last.config == nil && known.Keyless:
 		return agents.Seed{}, ctx.Err()
 	case last.config == nil:
-		return agents.Seed{Note: unreadNote}, ctx.Err()
+		return agents.Seed{Note: unreadNote, ShortNote: shortUnreadNote}, ctx.Err()
 	case unread || differ:
-		last.config, seed.Note = protect(last.config, versions), unreadNote
+		last.config = protect(last.config, versions)
+		seed.Note, seed.ShortNote = unreadNote, shortUnreadNote
 	}
 	seed.Keys = map[string][]byte{a.dir + "config": last.config}
 	return seed, ctx.Err()

@@ -167,19 +167,28 @@ func (b baseline) findNameless(history []change, last int64, answers []answer) i
 	return 0
 }
 
+// hasSize reports whether it is known how much WAL is missing at least.
+func (g gap) hasSize() bool { return g.From > 0 && g.From < g.Mark.Position.LSN }
+
+// short names the node and the size of the loss.
+func (g gap) short() string {
+	if !g.hasSize() {
+		return g.Mark.Node + " had WAL that the primary lacks"
+	}
+	size := catalog.Size(int64(min(g.Mark.Position.LSN-g.From, unreachable)))
+	return fmt.Sprintf("%s had at least %s of WAL that the primary lacks", g.Mark.Node, size)
+}
+
 // String names the node, the size and the time of the loss.
 func (g gap) String() string {
-	m := g.Mark
-	reported := advice.InDetail + "it had reported " + m.Position.String()
-	if !m.Time.IsZero() {
-		reported += " by " + formatTime(m.Time)
+	text := g.short() + advice.InDetail + "it had reported " + g.Mark.Position.String()
+	if !g.Mark.Time.IsZero() {
+		text += " by " + formatTime(g.Mark.Time)
 	}
-	if g.From == 0 || g.From >= m.Position.LSN {
-		return fmt.Sprintf("%s had WAL that the primary lacks%s, and the primary has another history", m.Node,
-			reported)
+	if !g.hasSize() {
+		return text + ", and the primary has another history"
 	}
-	return fmt.Sprintf("%s had at least %s of WAL that the primary lacks%s, and the primary has that history only "+
-		"up to %s", m.Node, catalog.Size(int64(min(m.Position.LSN-g.From, unreachable))), reported, formatLSN(g.From))
+	return text + ", and the primary has that history only up to " + formatLSN(g.From)
 }
 
 // boundLoss returns which rows the leader is known to have, and when others may have been written; or "" without a
