@@ -163,11 +163,11 @@ func TestRPOOfADoubtfulSurvivor(t *testing.T) {
 // A record shows that the cluster lived, not that it ended then.
 func TestRPOAfterLostDisks(t *testing.T) {
 	at := time.Date(2026, 11, 22, 9, 0, 0, 0, time.UTC)
-	for basis, want := range map[string]time.Duration{"record of run r1": time.Hour, lastWriteOf + "a": time.Minute} {
+	for kind, want := range map[MomentKind]time.Duration{MomentStored: time.Hour, MomentLastWrite: time.Minute} {
 		p := Plan{Started: at.Add(time.Hour), Source: Source{Kind: "store", Time: at},
-			LastServed: Moment{Time: at.Add(time.Minute), Basis: basis}}
+			LastServed: Moment{Time: at.Add(time.Minute), Kind: kind}}
 		if until, _ := p.lostUntil(); until.Sub(at) != want {
-			t.Errorf("after the %s: RPO %s, want %s", basis, until.Sub(at), want)
+			t.Errorf("%s: RPO %s, want %s", kind, until.Sub(at), want)
 		}
 	}
 }
@@ -176,7 +176,7 @@ func TestRPOAfterLostDisks(t *testing.T) {
 func TestRPOIsNotZeroWithALoss(t *testing.T) {
 	at := time.Date(2026, 11, 22, 9, 0, 0, 0, time.UTC)
 	p := Plan{Started: at.Add(time.Minute), Source: Source{Kind: "store", Time: at},
-		LastServed: Moment{Time: at.Add(time.Millisecond), Basis: lastWriteOf + "a"},
+		LastServed: Moment{Time: at.Add(time.Millisecond), Kind: MomentLastWrite},
 		Effect:     &effect.Finding{Effect: effect.Effect{Users: 1}}}
 	if until, basis := p.lostUntil(); !until.Equal(p.Started) {
 		t.Errorf("RPO %s (%s)", until.Sub(at), basis)

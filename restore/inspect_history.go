@@ -124,7 +124,7 @@ func (h *storedHistory) lastServed(source string) Moment {
 	var m Moment
 	take := func(t time.Time, format string, args ...any) {
 		if t.After(m.Time) {
-			m = Moment{Time: t.UTC(), Basis: fmt.Sprintf(format, args...)}
+			m = Moment{Time: t.UTC(), Kind: MomentStored, Basis: fmt.Sprintf(format, args...)}
 		}
 	}
 	imports := h.importLines()
@@ -273,9 +273,9 @@ func (h *storedHistory) dateByBackup(plan *Plan, revision int64) {
 	}
 	if reach := h.captured.Reach(last); reach.Revision > last.Revision && reach.Revision <= revision {
 		s.Time = reach.Time
-		s.Note = state.JoinNotes(s.Note, "the disk has all captured changes, but may lack later writes")
+		s.addBackground("the disk has all captured changes, but may lack later writes")
 	} else if s.Time = last.Time; last.ID != "" {
-		s.Note = state.JoinNotes(s.Note, "the disk is at least as new as backup "+last.ID+", but may lack later writes")
+		s.addNote("the disk is at least as new as backup " + last.ID + ", but may lack later writes")
 	}
 }
 

@@ -153,7 +153,7 @@ func checkFlags(m Member, s State) []Check {
 	case slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.Check == "flags" && !p.Warn }):
 		return nil
 	case !f.Complete:
-		return []Check{{Name: "flags", Member: m.Name, Status: CheckUnknown,
+		return []Check{{Name: "flags", Member: m.Name, Status: CheckUnknown, PartlyOK: true,
 			Detail: "as configured, but not all of etcd's settings can be seen in " + f.From}}
 	}
 	return []Check{{Name: "flags", Member: m.Name, Status: CheckOK, Detail: "as configured, by " + f.From}}
@@ -326,20 +326,14 @@ func lessVersion(a, b string) bool {
 	return slices.Compare(x[:], y[:]) < 0
 }
 
-// The bases of a [Moment] that show when a cluster ended. A backup or a record shows only that it lived.
-const (
-	stillServes = "the cluster still serves"
-	lastWriteOf = "last write in the WAL of "
-)
-
 // refineLastServed returns the last moment at which the cluster served, by the stores (m) and by the hosts.
 func refineLastServed(m Moment, o *observation, now time.Time) Moment {
 	if len(o.healthy) > 0 {
-		return Moment{Time: now.UTC(), Basis: stillServes}
+		return Moment{Time: now.UTC(), Kind: MomentServing, Basis: "the cluster still serves"}
 	}
 	for name, s := range o.states {
 		if s.LastWrite.After(m.Time) {
-			m = Moment{Time: s.LastWrite, Basis: lastWriteOf + name}
+			m = Moment{Time: s.LastWrite, Kind: MomentLastWrite, Basis: "last write in the WAL of " + name}
 		}
 	}
 	return m

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/decide"
@@ -31,8 +30,13 @@ type databaseSource struct {
 	isSalvaged bool // its damaged database was rebuilt
 }
 
-// addNote adds to what a person reads about the source. note may be empty.
-func (s *databaseSource) addNote(note string) { s.Note = state.JoinNotes(s.Note, note) }
+// setGap records why a disk may lack acknowledged writes. doubt is from the replay of its raft log, and may be empty.
+func (s *databaseSource) setGap(few lineage.FewLogs, doubt string) {
+	s.Gap, s.FewLogs = state.JoinNotes(few.String(), doubt), few
+	if doubt != "" {
+		s.FewLogs = lineage.FewLogs{}
+	}
+}
 
 // candidateOf returns the row of a disk in the table of candidates.
 func (dr *diskReader) candidateOf(d lineage.Disk, kind string) Candidate {
@@ -96,16 +100,16 @@ func (dr *diskReader) survivorSource(history *storedHistory, s lineage.Disk, all
 // recoveredSource returns a source that recovers a survivor's data on a copy.
 func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind string) *databaseSource {
 	src := &databaseSource{Source: Source{Kind: kind, Revision: s.Revision, Time: s.Log.Written, Term: s.Log.Term,
-		Index: s.Log.Index,
-		Note:  fmt.Sprintf("the data of %s, raft term %d, index %d", s.Name, s.Log.Term, s.Log.Index)},
+		Index: s.Log.Index},
 		from: &state.Source{Kind: kind, ID: s.Name, ClusterID: s.Log.ClusterID,
 			Last: s.Revision, Size: s.Log.DBBytes},
 		serverVersion: s.Log.Version}
 	if s.Server != nil {
 		src.serverVersion, src.from.Size = s.Server.Version, s.Server.DBSize
 	}
+	src.addBackground(fmt.Sprintf("the data of %s, raft term %d, index %d", s.Name, s.Log.Term, s.Log.Index))
 	if s.Log.Damage != "" {
-		src.Note += "; its log is damaged (" + s.Log.Damage + "), and what came after is lost"
+		src.addNote("its log is damaged (" + s.Log.Damage + "), and what came after is lost")
 	}
 	var others []advice.Choice
 	for _, other := range all {
@@ -129,7 +133,7 @@ func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind s
 		}
 		src.Candidates = append(src.Candidates, c)
 	}
-	src.Gap = dr.describeGap(all)
+	src.setGap(lineage.FindFewLogs(all, dr.fleet.size()), "")
 	src.from.Write = func(ctx context.Context, dst *os.File, progress func(int64)) error {
 		replayed, doubt, err := dr.recoverCopy(ctx, s, dst, progress)
 		var further []advice.Choice
@@ -137,9 +141,9 @@ func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind s
 			if result, failure := dr.salvage(ctx, src, s, dst); failure != nil {
 				further, err = dr.explainUnsalvaged(s, err, failure)
 			} else {
-				replayed, doubt, err = result.Note, result.Doubt, nil
+				doubt, err = result.Doubt, nil
+				src.addNote(result.Note)
 				markSalvaged(all, s.Name)
-				src.Gap = dr.describeGap(all)
 			}
 		}
 		if err != nil && kind == "survivor" {
@@ -148,12 +152,11 @@ func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind s
 		if err != nil {
 			return err
 		}
-		if !strings.Contains(src.Gap, doubt) {
-			src.Gap = state.JoinNotes(src.Gap, doubt)
+
+		if src.isSalvaged || doubt != "" {
+			src.setGap(lineage.FindFewLogs(all, dr.fleet.size()), doubt)
 		}
-		if replayed != "" {
-			src.Note += "; " + replayed
-		}
+		src.addBackground(replayed)
 		return nil
 	}
 	return src

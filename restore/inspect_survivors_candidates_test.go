@@ -70,7 +70,7 @@ func TestLaterWritesProveNoRPO(t *testing.T) {
 	at := time.Now()
 	p := Plan{Started: at.Add(time.Minute), Source: Source{Kind: "survivor", Time: at},
 		Effect: &effect.Finding{Later: "x"}}
-	p.LastServed.Time, p.LastServed.Basis = at.Add(time.Millisecond), lastWriteOf+"m1"
+	p.LastServed.Time, p.LastServed.Kind = at.Add(time.Millisecond), MomentLastWrite
 	if until, basis := p.lostUntil(); !until.Equal(p.Started) {
 		t.Errorf("writes can be lost until %v (%s)", until, basis)
 	}

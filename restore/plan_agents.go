@@ -80,7 +80,7 @@ func (ro *roster) warnUnasked(gate map[string]agents.Baseline) {
 // value of the source, because its last change is what the operator wants to undo.
 func (p *Plan) addSeeds(held []agents.Configured, seeds []agents.Seed, source agents.Reader) {
 	p.Source.Keys = map[string][]byte{}
-	noted := map[string][]string{}
+	noted, short := map[string][]string{}, map[string]string{}
 	before, undoes := strings.CutPrefix(p.Request.At, BeforeKey)
 	var earlier []byte
 	if undoes {
@@ -95,10 +95,15 @@ func (p *Plan) addSeeds(held []agents.Configured, seeds []agents.Seed, source ag
 		}
 		if seed.Note != "" {
 			noted[seed.Note] = append(noted[seed.Note], held[i].Name)
+			short[seed.Note] = seed.ShortNote
 		}
 	}
 	for _, note := range slices.Sorted(maps.Keys(noted)) {
-		p.Notes = append(p.Notes, nameSome(noted[note])+": "+note)
+		subject := nameSome(noted[note]) + ": "
+		p.Notes = append(p.Notes, subject+note)
+		if short[note] != "" {
+			p.shortenNote(subject+note, subject+short[note])
+		}
 	}
 }
 

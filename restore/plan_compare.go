@@ -41,7 +41,7 @@ func (pl *planner) compareWithKnown(ctx context.Context, plan *Plan, g *groundwo
 	}
 	g.facts.Disks = g.o.disks
 	loss := decide.LossOf(g.facts)
-	plan.Effect, plan.Source.Gap = loss.Effect, loss.Gap
+	plan.Effect, plan.Source.Gap, plan.Source.FewLogs = loss.Effect, loss.Gap, loss.FewLogs
 	if g.src.Kind == "survivor" && !plan.Source.Past && !loss.IsNone() {
 		g.history.dateByBackup(plan, db.State.Revision)
 	}

@@ -8,9 +8,6 @@ import (
 	"github.com/requorum/requorum/internal/history/readiness"
 )
 
-// orLaterBackup ends the detail of a wrong password. Only a restore has these flags.
-const orLaterBackup = ", or choose a later backup with --at, or keep the configured one with restore " + passwordFlag
-
 // needsLogin reports whether a plan is useless without a login to its cluster. Without hosts, the data dirs work
 // without a proof, unless they hold agents.
 func (pl *planner) needsLogin(plan *Plan) bool {
@@ -64,7 +61,9 @@ func failedLogin(err error) Check {
 		c.Detail += "; configure one of them as username, or a certificate with that common name"
 	case errors.Is(err, dbfile.ErrWrongCreds):
 		c.Detail += "; the password was changed after this backup: configure the one of then (it is valid again " +
-			"after the restore)" + orLaterBackup
+			"after the restore)"
+		c.outsideRestore = c.Detail
+		c.Detail += ", or choose a later backup with --at, or keep the configured one with restore " + passwordFlag
 	case errors.Is(err, dbfile.ErrNotRoot):
 		c.Detail += "; configure a user that had it when the backup was taken"
 	}

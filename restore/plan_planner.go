@@ -104,7 +104,7 @@ func (pl *planner) completePlan(ctx context.Context, plan *Plan, g *groundwork, 
 	if g.src.isSalvaged {
 		plan.Format = max(plan.Format, salvagedFormat)
 	}
-	g.facts.Source.Gap = g.src.Gap
+	g.facts.Source.Gap, g.facts.Source.FewLogs = g.src.Gap, g.src.FewLogs
 
 	err := pl.compareWithKnown(ctx, plan, g, p.path, db)
 	pl.spool.closeProbe()

@@ -175,7 +175,7 @@ func (sf *sourceFinder) chooseFreshest(ctx context.Context, g *groundwork) (*dat
 	g.addCompetingDisks(all)
 	if best := decide.Choose(g.facts); best != nil {
 		src := sf.disks.survivorSource(g.history, *best, all)
-		src.Note = "the newest that was found, " + src.Note
+		src.Note = "the newest that was found, " + src.Note // background, so ShortNote stays
 		src.addNote(describeUnreadable(unreadable))
 		src.addNote(unsalvaged)
 		src.addRival(stored, storedErr)

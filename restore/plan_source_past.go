@@ -51,14 +51,14 @@ func (sf *sourceFinder) resolve(ctx context.Context, history *storedHistory, o *
 		}
 		src.Candidates = listCandidates(history.lines, f.Snaps, p.Backup)
 		if src.addNote(noteUnencrypted(f.Snaps, p.Backup)); p.Backup.Failed() {
-			src.Note = state.JoinNotes("its last verification failed", src.Note)
+			src.prependNote("its last verification failed")
 		}
 	}
 	if p.Past {
 		src.Past, src.Revision, src.Time, src.Line = true, p.Revision, p.Time, p.Line
 		p.Note = state.JoinNotes(p.Note, sf.archive.describeAccess(ctx, p))
 	}
-	src.Note = state.JoinNotes(p.Note, src.Note)
+	src.prependNote(p.Note)
 	return src, err
 }
 

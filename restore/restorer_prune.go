@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/decide"
@@ -15,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/history/keydiff"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/released"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -235,7 +235,7 @@ func (d *dirSaver) saveDir(ctx context.Context, of Plan, s lineage.Disk, onlyCom
 		c.err = errors.New("nothing was given to save it with")
 	case !onlyCompare:
 		var snap catalog.Snapshot
-		reason := fmt.Sprintf("data dir of %s before run %s", s.Name, of.Run)
+		reason := released.SavedDirReason(s.Name, of.Run)
 		if snap, c.err = d.r.Save(ctx, dir.File, reason); c.err == nil {
 			snap.Imported, snap.SavedFor, c.saved = true, reason, snap.ID
 			d.history.snaps = append(d.history.snaps, snap)
@@ -287,7 +287,7 @@ func (d *dirSaver) selectBackups(of Plan, s lineage.Disk, revision int64) []cata
 		switch {
 		case b.Failed(), !b.DeleteAt.IsZero():
 		case b.Imported:
-			if b.Revision == revision || strings.HasSuffix(b.SavedFor, " run "+of.Run) {
+			if b.Revision == revision || released.IsSavedForRun(b.SavedFor, of.Run) {
 				imports = append(imports, b)
 			}
 		case own && b.Revision <= revision:

@@ -279,10 +279,10 @@ func (dr *diskReader) chooseOldDirs(ctx context.Context, of Plan) (*databaseSour
 			}
 			if err == nil {
 				if src.Source = one.Source; split {
-					src.Note += "; other members had other data at this raft index, and their dirs are kept"
+					src.addNote("other members had other data at this raft index, and their dirs are kept")
 				}
 				if len(passed) > 0 {
-					src.Note += fmt.Sprintf("; passed over: %v", errors.Join(passed...))
+					src.addNote(fmt.Sprintf("passed over: %v", errors.Join(passed...)))
 				}
 				return nil
 			}

@@ -431,7 +431,7 @@ func (s *survey) findingOf(c Check) readiness.Finding {
 		f.What = err.Error()
 		return f.Offering(advice.CheckConfig().After("repair that"))
 	case c.Name == readiness.LoginCheck:
-		f.What = strings.TrimSuffix(c.Detail, orLaterBackup)
+		f.What = cmp.Or(c.outsideRestore, c.Detail)
 		backup := advice.Run("backup", s.Cluster).OnlyIf("the user or the password has changed since the backup")
 		backup.Then = new(advice.CheckConfig())
 		return f.Offering(backup)

@@ -238,23 +238,29 @@ func (x reporter) report(failure error) Report {
 // moment that the cluster is known to have served counts only if that was its end.
 func (p *Plan) lostUntil() (until time.Time, basis string) {
 	until, basis = p.Started, "up to the start of this run, because no disk shows the last write"
-	if last := p.LastServed; last.Time.After(p.Source.Time) &&
-		(last.Basis == stillServes || strings.HasPrefix(last.Basis, lastWriteOf)) {
+	last := p.LastServed
+	showsEnd := last.Kind == MomentServing || last.Kind == MomentLastWrite
+	if showsEnd && last.Time.After(p.Source.Time) {
 		until, basis = last.Time, last.Basis
 	}
 	if p.Kind == PlanReplace {
 		until, basis = p.Source.Time, "the cluster serves all the while"
 	}
+
+	loss := p.Loss()
+	e := loss.Effect
+	isForked := e != nil && e.Forked
+	isDiskInDoubt := e != nil && p.Source.Kind == "survivor" && e.Doubt+e.Later != ""
 	switch {
-	case p.Source.Gap != "": // the other members can have served for longer
-		until, basis = p.Started, "the start of this run; "+p.Source.Gap
-	case p.Live != nil && p.Source.Index > 0 && p.isComplete():
+	case loss.Gap != "": // the other members can have served for longer
+		until, basis = p.Started, "the start of this run; "+loss.Gap
+	case p.Live != nil && p.Source.Index > 0 && loss.IsNone():
 		until, basis = p.Source.Time, "a raft log was restored up to the stop"
-	case p.Effect != nil && (p.Effect.Forked || p.Source.Kind == "survivor" && p.Effect.Doubt+p.Effect.Later != ""):
+	case isForked, isDiskInDoubt:
 		until, basis = p.Started, "the start of this run, and not proven: see the effect"
-	case !p.isComplete() && until.Sub(p.Source.Time) < time.Second/10: // it would be printed as 0
+	case !loss.IsNone() && until.Sub(p.Source.Time) < time.Second/10: // it would be printed as 0
 		until, basis = p.Started, "the start of this run: see the effect"
-	case p.Source.Kind == "survivor" && !p.Source.Past && p.isComplete():
+	case loss.After.EndOfDisk && loss.IsNone():
 		until, basis = p.Source.Time, "the freshest raft log on the members' disks, restored to its last entry"
 		isRead := func(name string) bool { return !p.Disks[name].isBlank() }
 		if unread := slices.DeleteFunc(append(p.memberNames(), p.Without...), isRead); len(unread) > 0 &&

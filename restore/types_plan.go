@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/effect"
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/k8s/locks"
 )
 
@@ -63,6 +63,8 @@ type Plan struct {
 	Notes      []string                   `json:"notes,omitempty"`
 	Gate       map[string]agents.Baseline `json:"gate,omitempty"`
 	Prepared   *Prepared                  `json:"prepared,omitempty"`
+	// ShortNotes maps each note that has a background to its text without the background.
+	ShortNotes map[string]string `json:"short_notes,omitempty"`
 	// Locks describes the locks of clients that stay taken. It is nil if none do, and in the plans of earlier programs.
 	Locks *locks.Wait `json:"locks,omitempty"`
 	// Commands are the names of the operator's commands that run when etcd is healthy.
@@ -118,6 +120,8 @@ type Source struct {
 	Term  uint64    `json:"term,omitempty"`  // with survivor and before: of the last entry in its raft log
 	Index uint64    `json:"index,omitempty"` // the same
 	Note  string    `json:"note,omitempty"`  // how it was chosen, and how far off it is
+	// ShortNote is Note without the parts that only explain how a disk was read. It is nil if Note has no such part.
+	ShortNote *string `json:"short_note,omitempty"`
 	// Captured is the number of captured revisions that continue the backup. Time is then that of the last one.
 	Captured int64 `json:"captured,omitempty"`
 	// Keys are those that the agents supply. They replace keys of the source, or are all that an empty cluster has.
@@ -125,6 +129,8 @@ type Source struct {
 	// KeysInDoubt means that the old cluster may have had newer values of Keys than the plan saw.
 	KeysInDoubt bool   `json:"keys_in_doubt,omitempty"`
 	Gap         string `json:"gap,omitempty"` // why the disks may lack what was acknowledged before the end
+	// FewLogs is set if the only reason for Gap is that too few raft logs were read.
+	FewLogs lineage.FewLogs `json:"few_logs,omitzero"`
 	// Candidates are all that were considered, the best first, with a word on each that was passed over.
 	Candidates []Candidate `json:"candidates,omitempty"`
 }
@@ -146,9 +152,20 @@ type Candidate struct {
 
 // A Moment is a time, and how it is known.
 type Moment struct {
-	Time  time.Time `json:"time,omitzero"`
-	Basis string    `json:"basis"`
+	Time  time.Time  `json:"time,omitzero"`
+	Basis string     `json:"basis"` // for a person
+	Kind  MomentKind `json:"kind,omitempty"`
 }
+
+// A MomentKind is how it is known that a cluster served at a [Moment].
+type MomentKind string
+
+// The kinds of a moment.
+const (
+	MomentServing   MomentKind = "serving"    // the cluster had a quorum when the plan was made
+	MomentLastWrite MomentKind = "last_write" // the last write to a raft log
+	MomentStored    MomentKind = "stored"     // a backup or a record; the cluster can have served for longer
+)
 
 // A Ghost is a group of leased keys with the same prefix, and what happens to them.
 type Ghost struct {
@@ -210,6 +227,11 @@ type Check struct {
 	Member string      `json:"member,omitempty"`
 	Status CheckStatus `json:"status"`
 	Detail string      `json:"detail"`
+	// PartlyOK means that the status is unknown, and that all which could be checked is right.
+	PartlyOK bool `json:"partly_ok,omitempty"`
+
+	// outsideRestore is Detail without the flags that only a restore has, or "" if Detail names none.
+	outsideRestore string
 }
 
 func (c Check) String() string {
@@ -227,15 +249,18 @@ func (p *Plan) noteOnce(note string) {
 	}
 }
 
+// shortenNote records the text of a note without its background.
+func (p *Plan) shortenNote(note, short string) {
+	if p.ShortNotes == nil {
+		p.ShortNotes = map[string]string{}
+	}
+	p.ShortNotes[note] = short
+}
+
 // shown returns the plan without the keys of the agents, because their settings can contain secrets.
 func (p Plan) shown() Plan {
 	p.Source.Keys = nil
 	return p
-}
-
-// isComplete reports whether nothing shows that the source lacks writes, or may.
-func (p *Plan) isComplete() bool {
-	return decide.Loss{Effect: p.Effect, Gap: p.Source.Gap}.IsNone()
 }
 
 // diskRevision returns the highest revision of the databases that the plan saw, or 0.

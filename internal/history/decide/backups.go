@@ -22,8 +22,8 @@ func findUnsigned(f Facts, _ Request) []Finding {
 	if objection == nil {
 		return nil
 	}
-	found := Finding{What: objection.What, Risk: objection.Risk}
-	for _, c := range f.alternativeDisks() {
+	found := Finding{What: objection.What, Risk: objection.Risk, inAnswers: f.alternativeDisks()}
+	for _, c := range found.inAnswers {
 		found.answers = append(found.answers, c.choice())
 	}
 	found.answers = append(found.answers, objection.Offer.Choices...)
@@ -244,7 +244,8 @@ func findForeignData(f Facts, r Request) []Finding {
 		Risk: "the data of " + r.Cluster + " is replaced by another cluster's",
 	}
 	if own := f.Stores.Own; own != nil {
-		found.answers = []advice.Choice{f.ofBackup(*own).choice()}
+		state := f.ofBackup(*own)
+		found.answers, found.inAnswers = []advice.Choice{state.choice()}, []candidate{state}
 	}
 	found.answers = append(found.answers, allowIf(foreignCondition, "the data of "+r.Cluster, otherCluster.flag())...)
 	return []Finding{found}

@@ -141,12 +141,7 @@ func (f Facts) describeHealthy(r Request) Finding {
 		}
 	}
 	found.answers = allow(replaceHealthy(r.Cluster), "", "the watches and leases of all clients")
-	if s != nil {
-		found.installs = &advice.Choice{Keeps: s.Text}
-		if s.Revision != c.Revision {
-			found.installs.Loses = "every later write"
-		}
-	}
+	found.runsOtherState = s != nil && s.Revision != c.Revision
 	if len(c.Idle) > 0 && len(c.Hidden) == 0 && len(c.Unnamed) == 0 {
 		lost := c.Idle[0]
 		replace := advice.Choice{Command: r.Command("replace-member", lost), If: "only " + lost + " has lost its data",
@@ -266,8 +261,8 @@ func findMayServe(f Facts, r Request) (all []Finding) {
 		if gone := unknown.unstoppable(); voters.Fence(gone.Names()).Quorum() == QuorumNo {
 			found.answers = giveUp(gone)
 		}
-		found.answers = append(found.answers, allowIf("you know that the cluster does not serve",
-			"what it has written since the backup", replaceHealthy(r.Cluster))...)
+		found.answers = append(found.answers,
+			advice.Repeat(replaceHealthy(r.Cluster)).OnlyIf("you know that the cluster does not serve"))
 		if len(all) == 0 || all[0].What != found.What {
 			all = append(all, found)
 		}

@@ -23,9 +23,11 @@ type Finding struct {
 
 	states    []candidate     // between which the person chooses
 	answers   []advice.Choice // of which the command needs one, whatever its state is
-	installs  *advice.Choice  // what the source keeps and loses, if the person has no other state to choose
+	inAnswers []candidate     // the states that these answers select
 	instead   []advice.Choice // other commands, which lose less than this one
 	otherwise []advice.Choice // other commands, which lose more
+
+	runsOtherState bool // a healthy cluster serves another revision than that of the source
 }
 
 // A Decision is what the rules have found.

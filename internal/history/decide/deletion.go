@@ -125,8 +125,9 @@ func findDeletion(f Facts, r Request) []Finding {
 	if d == nil || f.Source == nil {
 		return nil
 	}
-	found := Finding{What: d.String(), instead: f.whileServing(r, d.Undo(r)),
-		answers: []advice.Choice{f.ofStateBeforeDeletion().choice()}, otherwise: []advice.Choice{d.Acknowledge(r)}}
+	before := f.ofStateBeforeDeletion()
+	found := Finding{What: d.String(), instead: f.whileServing(r, d.Undo(r)), inAnswers: []candidate{before},
+		answers: []advice.Choice{before.choice()}, otherwise: []advice.Choice{d.Acknowledge(r)}}
 	switch isChosen := r.Action == Restore && r.WantsNewest() && f.sourceIs(FromStore); {
 	case f.Source.Revision > d.Before && f.Cluster.Serves() && f.Source.Revision == f.Cluster.Revision:
 		found.Risk = "this state lacks them, too, so the restore would change nothing in the keys"

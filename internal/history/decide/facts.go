@@ -77,8 +77,9 @@ type SourceKind string
 
 // The kinds that the rules tell apart.
 const (
-	FromStore SourceKind = "store"
-	FromDisk  SourceKind = "survivor"
+	FromStore   SourceKind = "store"
+	FromDisk    SourceKind = "survivor"
+	FromNothing SourceKind = "empty"
 )
 
 // A Source is the state that a command would install.
@@ -93,6 +94,7 @@ type Source struct {
 	Backup   *lineage.Backup // with FromStore
 	Foreign  string          // what shows that it is another cluster's, or ""
 	Gap      string          // why a disk may lack acknowledged writes, or ""
+	FewLogs  lineage.FewLogs // set if that is the only reason for Gap
 }
 
 // A Comparison is what the open database of the source shows, beside the newest state that could be read.

@@ -82,12 +82,11 @@ func findOutdatedRun(f Facts, r Request) []Finding {
 	if u.Exchanged {
 		done = "has exchanged some data dirs"
 	}
-	later := fmt.Sprint("everything written after revision ", u.Revision)
 	return []Finding{{
 		What:    fmt.Sprintf("restore %s of %s is unfinished and %s, and %s", u.Run, lineage.Stamp(u.Started), done, since),
-		Risk:    "if it is resumed, " + later + " is lost",
+		Risk:    fmt.Sprintf("if it is resumed, everything written after revision %d is lost", u.Revision),
 		instead: []advice.Choice{undo},
-		answers: allow(replaceHealthy(r.Cluster), "the state that the run has planned", later),
+		answers: allow(replaceHealthy(r.Cluster), "the state that the run has planned", ""),
 	}}
 }
 
@@ -127,11 +126,12 @@ func findOvertaken(f Facts, r Request) []Finding {
 	if f.Interim.Witness == "" || f.Interim.OfSource {
 		return nil
 	}
-	found, flag := f.Interim.overtaken(r), replaceHealthy(r.Cluster)
+
+	found, proceed := f.Interim.overtaken(r), advice.Repeat(replaceHealthy(r.Cluster))
 	if r.Action == Rollback {
-		flag = discardWrites.flag()
+		proceed = advice.Repeat(discardWrites.flag()).Losing("the new writes")
 	}
-	found.answers = append(found.answers, allow(flag, "", "the new writes")...)
+	found.answers = append(found.answers, proceed)
 	return []Finding{found}
 }
 
@@ -183,11 +183,12 @@ func (p PutBack) Amend(refusal agents.Refusal) agents.Refusal {
 		refusal.What += ". etcd is DOWN now: do not start it by hand, because any node could be promoted"
 	}
 	const sameState = "the same state, with the present settings"
+	loses := expectedLoss(Source{Revision: p.Revision}).String()
 	choices := refusal.Offer.Choices
 	onlyRepeats := len(choices) == 1 && len(choices[0].Command.Flags) == 0
 	switch {
 	case p.IsDown && p.Backup != "":
-		choices = slices.Concat(planAnew("the newest data"), allow(advice.At(p.Backup), sameState, "later writes"))
+		choices = slices.Concat(planAnew("the newest data"), allow(advice.At(p.Backup), sameState, loses))
 		return refusal.Offering(choices...)
 	case p.WithoutBackup != "" && !p.IsDown && len(choices) == 1 && !onlyRepeats:
 		return refusal.Offering(advice.Run("backup", p.WithoutBackup).Noting("stores its data, which no backup has"))
@@ -196,7 +197,7 @@ func (p PutBack) Amend(refusal agents.Refusal) agents.Refusal {
 		if p.IsSettings {
 			refusal.Risk += ", which you then correct by hand"
 		}
-		return refusal.Offering(allow(advice.At(fmt.Sprint(p.Revision)), sameState, "later writes")...)
+		return refusal.Offering(allow(advice.At(fmt.Sprint(p.Revision)), sameState, loses)...)
 	}
 	return refusal
 }

@@ -1,110 +1,120 @@
 package decide
 
 import (
+	"fmt"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/requorum/requorum/internal/history/effect"
 	"github.com/requorum/requorum/internal/history/lineage"
-	"github.com/requorum/requorum/storage/catalog"
 )
+
+// This file decides which writes a restore loses. Offers, plans and reports all ask [Installation.Loss].
 
 // A Loss is what a command gives up if it installs its source.
 type Loss struct {
-	Effect *effect.Finding // nil if nothing is replaced
-	Gap    string          // why the disks may lack acknowledged writes, or ""
+	Extent  Extent
+	After   Cutoff
+	Effect  *effect.Finding // nil if the source was not compared
+	Gap     string          // why the disks may lack acknowledged writes, or ""
+	FewLogs lineage.FewLogs // set if that is the only reason for Gap
 }
 
-// IsNone reports whether nothing shows that writes are lost, or may be. What could not be read counts as a loss.
-func (l Loss) IsNone() bool { return l.Gap == "" && (l.Effect == nil || l.Effect.IsClean()) }
+// An Extent is how much is lost, as far as that is known.
+type Extent string
 
-// LossOf returns the loss of the source. The facts must have a comparison.
-func LossOf(f Facts) Loss {
-	c := f.Comparison
-	e := &effect.Finding{Effect: c.Effect, Against: c.Against, Unknown: c.Failure, Later: c.Later,
-		Forked: c.BackupFork == effect.ProvenFork || c.ForkedDisk != ""}
-	onlyIn := func(backup string) string { return "what only backup " + backup + " has, which is of another history" }
-	switch {
-	case c.BackupFork == effect.ProvenFork:
-		e.Later = onlyIn(c.BackupID)
-	case c.LaterHistory != "" && e.Later == "" && e.IsEmpty():
-		e.Later = onlyIn(c.LaterHistory)
-	}
-	var doubts []string
-	if c.BackupFork == effect.PossibleFork {
-		doubts = append(doubts, DescribePossibleFork("backup "+c.BackupID))
-	}
-	if lineage.Disputed(f.Disks) != nil {
-		doubts = append(doubts, "members have other data at the same raft index, and only one was compared")
-	}
-	if e.Later == "" {
-		doubts = append(doubts, c.Uncompared)
-	}
-	doubts = append(append(doubts, c.Doubts...), f.describeUnread())
-	e.Doubt = strings.Join(slices.DeleteFunc(doubts, func(doubt string) bool { return doubt == "" }), "; ")
+// The extents.
+const (
+	// LaterWrites means that the writes after the cutoff are lost, and that their number is unknown.
+	LaterWrites Extent = "later writes"
+	// CountedWrites means that the source was compared with the last state of the cluster. The effect has the result.
+	CountedWrites Extent = "counted writes"
+	// AllKeys means that the new cluster is empty.
+	AllKeys Extent = "all keys"
+	// KeptElsewhere means that the source lacks the writes after the cutoff, but the original cluster keeps them.
+	KeptElsewhere Extent = "kept elsewhere"
+)
 
-	loss := Loss{Effect: e.Summarize(), Gap: f.Source.Gap}
-	if f.sourceIs(FromStore) && !f.Cluster.Serves() && len(f.Disks) > 0 {
-		loss.Gap = lineage.DescribeGap(f.Disks, f.Cluster.Size)
+// A Cutoff is where the writes of a source end. It is zero if the source is not chosen yet.
+type Cutoff struct {
+	Revision  int64 // 0 with EndOfDisk
+	EndOfDisk bool  // only the replay of the disk's raft log shows the revision
+}
+
+// An Installation has the facts from which a loss follows. An offer knows only the source. A stored plan has them all.
+type Installation struct {
+	Source Source
+	Serves bool            // the cluster that is replaced has a quorum
+	Disks  []lineage.Disk  // of that cluster
+	Effect *effect.Finding // nil if the source was not compared
+}
+
+// Loss returns what the installation gives up.
+func (in Installation) Loss() Loss {
+	s := in.Source
+	loss := Loss{Extent: in.extent(), Effect: in.Effect, Gap: s.Gap, FewLogs: s.FewLogs}
+	if s.Kind == FromDisk && !s.Past {
+		loss.After.EndOfDisk = true
+	} else {
+		loss.After.Revision = s.Revision
 	}
 	return loss
 }
 
-// DescribePossibleFork describes an [effect.PossibleFork] of the source and another copy.
-func DescribePossibleFork(other string) string {
-	return "the source does not show the last writes of " + other + ": they were replaced, deleted or compacted since, " +
-		"or are of another history"
-}
-
-// describeUnread returns a doubt about the disks of a stopped cluster that were not read to their ends, or "". If a
-// disk is the source, the others count only if too few are whole.
-func (f Facts) describeUnread() string {
-	if f.Cluster.Serves() {
-		return ""
-	}
-	var damaged []string
-	isBackup := f.sourceIs(FromStore)
-	for _, d := range f.Disks {
-		if !d.IsWhole() && (isBackup || d.Name == f.Source.ID || f.Source.Gap != "") {
-			damaged = append(damaged, d.Name)
-		}
-	}
+func (in Installation) extent() Extent {
+	isCompared := in.Effect != nil && in.Effect.Unknown == ""
 	switch {
-	case len(damaged) > 0:
-		return "the damaged data of " + strings.Join(damaged, ", ") + " may have had more"
-	case f.Comparison.Unread > 0 && isBackup:
-		return "not every member's disk could be read"
+	case in.Source.Kind == FromNothing:
+		return AllKeys
+	case in.Source.Aside:
+		return KeptElsewhere
+	case isCompared && in.showsLastState():
+		return CountedWrites
 	}
-	return ""
+	return LaterWrites
 }
 
-// A Sighting is a revision that the cluster has had, and where that is known from.
-type Sighting struct {
-	Revision int64
-	From     string
+// showsLastState reports whether the cluster or its disks show the last write. A backup alone never shows that nothing
+// was written after it.
+func (in Installation) showsLastState() bool {
+	if in.Serves {
+		return true
+	}
+	if in.Source.Gap != "" {
+		return false
+	}
+
+	// A disk that was started empty, or that was reverted to before the backup, has forgotten the last writes.
+	return slices.ContainsFunc(in.Disks, func(d lineage.Disk) bool {
+		isBehindBackup := in.Source.Kind == FromStore && d.MaxRevision() < in.Source.Revision
+		return !d.IsBlank() && !isBehindBackup
+	})
 }
 
-// Highest returns the highest revision of the disks and of the other sightings. A new cluster opens above it.
-func Highest(disks []lineage.Disk, sightings ...Sighting) (highest Sighting) {
-	for _, d := range disks {
-		sightings = append(sightings, Sighting{d.Revision, "what " + d.Name + " holds"})
+// LossOf returns the loss of a new plan. The facts must have a source and a comparison.
+func LossOf(f Facts) Loss {
+	in := Installation{Source: *f.Source, Serves: f.Cluster.Serves(), Disks: f.Disks, Effect: f.findEffect()}
+
+	// A backup that was compared with disks may lack all that these disks may lack.
+	if f.sourceIs(FromStore) && !in.Serves && len(f.Disks) > 0 {
+		few := lineage.FindFewLogs(f.Disks, f.Cluster.Size)
+		in.Source.Gap, in.Source.FewLogs = few.String(), few
 	}
-	for _, s := range sightings {
-		if s.Revision > highest.Revision {
-			highest = s
-		}
-	}
-	return highest
+	return in.Loss()
 }
 
-// UnrecordedRaise returns how much further the revision is raised if an earlier restore may have left no record. It
-// grows with the time since the last backup, faster than a control plane writes.
-func UnrecordedRaise(backups []catalog.Snapshot, now time.Time) int64 {
-	if len(backups) == 0 {
-		return 0
-	}
+// IsNone reports whether nothing shows that writes are lost, or may be. What could not be read counts as a loss. This
+// proves that nothing is lost only if the extent is [CountedWrites].
+func (l Loss) IsNone() bool { return l.Gap == "" && (l.Effect == nil || l.Effect.IsClean()) }
 
-	last := slices.MaxFunc(backups, func(a, b catalog.Snapshot) int { return a.Time.Compare(b.Time) })
-	return max(0, now.Sub(last.Time).Milliseconds())
+// String returns the writes that the source lacks, as the object of "loses" in an offer.
+func (l Loss) String() string {
+	switch {
+	case l.Extent == AllKeys:
+		return notPatronis
+	case l.After.EndOfDisk:
+		return "writes that have not reached this disk"
+	case l.After.Revision > 0:
+		return fmt.Sprint("what was written after revision ", l.After.Revision)
+	}
+	return "what was written after the restored state"
 }

@@ -133,32 +133,36 @@ func (f Facts) line(id string) catalog.Line {
 
 // offer returns the choices that answer all of the findings, the least loss first.
 func offer(f Facts, r Request, findings ...Finding) *advice.Offer {
-	var states []candidate
+	var states, inAnswers []candidate
 	var instead, otherwise []advice.Choice
 	for _, found := range findings {
 		states = append(states, found.states...)
+		inAnswers = append(inAnswers, found.inAnswers...)
 		instead = append(instead, found.instead...)
 		otherwise = append(otherwise, found.otherwise...)
 	}
+
 	isForked := slices.ContainsFunc(findings, func(found Finding) bool { return found.Harm == OtherHistory })
 	var parts []*advice.Offer
 	if len(states) > 0 {
-		parts = append(parts, offerStates(f.orderStates(r, states, isForked), isForked))
+		states = f.orderStates(r, states, isForked)
+		parts = append(parts, offerStates(states, isForked))
 	}
 	for _, found := range findings {
 		isAnswered := found.Harm == ForeignData && len(states) > 0 // each state has the flags that it needs
 		if len(found.answers) > 0 && !isAnswered {
 			parts = append(parts, advice.Of(found.answers...))
 		}
-		switch {
-		case found.installs == nil:
-		case len(states) == 0:
-			parts = append(parts, advice.Of(*found.installs))
-		case isForked && found.installs.Loses != "": // two histories are compared only with each other
+		if isForked && len(states) > 0 && found.runsOtherState { // two histories are compared only with each other
 			parts = append(parts, advice.Of(advice.Choice{Loses: "what only the running cluster has"}))
 		}
 	}
-	return advice.Of(slices.Concat(instead, advice.Combine(parts...), otherwise)...)
+
+	choices := advice.Combine(parts...)
+	for i, c := range choices {
+		choices[i] = f.withLostWrites(r, c, slices.Concat(states, inAnswers))
+	}
+	return advice.Of(slices.Concat(instead, choices, otherwise)...)
 }
 
 // orderStates returns the states to offer, each once. It adds those that no rule names, and that may lose less.
@@ -207,17 +211,16 @@ func offerStates(states []candidate, isForked bool) *advice.Offer {
 
 const foreignCondition = "you want the data of the other cluster here"
 
-// choice returns the present command for this state.
+// choice returns the present command for this state. [Facts.withLostWrites] completes its loss.
 func (c candidate) choice() advice.Choice {
 	choice := advice.Repeat(c.flag).OnlyIf(c.condition)
-	choice.Keeps, choice.Loses = "all that is on "+c.name, "writes that have not reached this disk"
+	choice.Keeps = "all that is on " + c.name
 	if c.flag.Name == "--at" {
 		choice.Keeps = fmt.Sprintf("%s (revision %d)", c.name, c.revision)
-		choice.Loses = fmt.Sprint("what was written after revision ", c.revision)
 	}
 	if c.undo != nil {
 		choice.If = "the keys were deleted on purpose, or the clients can start without them"
-		choice.Loses += ", and the deleted keys until you put them back"
+		choice.Loses = "the deleted keys until you put them back"
 		choice.Then = &advice.Choice{Command: *c.undo, If: "the deletion was a mistake",
 			Note: "puts the deleted keys back"}
 	} else if c.isShrunk {

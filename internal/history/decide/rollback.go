@@ -48,6 +48,6 @@ func findShrunkOldDirs(f Facts, r Request) []Finding {
 		What: fmt.Sprintf("the old data dirs had revision %d, and what is left of them has %d", f.Undone.KeptRevision,
 			f.Source.Revision),
 		Risk:    f.describeEffect(r),
-		answers: allow(discardWrites.flag(), oldDirsState, fmt.Sprint("what was written after revision ", f.Source.Revision)),
+		answers: allow(discardWrites.flag(), oldDirsState, expectedLoss(*f.Source).String()),
 	}}
 }

@@ -94,6 +94,9 @@ func checkOffer(t *testing.T, f Facts, r Request) (checked int) {
 		if checked++; Assess(next, again).Offer != nil {
 			t.Errorf("%v offers %s, which does not pass:\n%s", r.Flags, c, render(next, again))
 		}
+		if !f.bringsOwnWords(c) {
+			checkLoss(t, c, next, again)
+		}
 		if c.If == "" && len(again.values("--fenced")) > len(r.values("--fenced")) {
 			t.Errorf("%s is offered without its condition", c)
 		}

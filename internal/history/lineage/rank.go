@@ -96,9 +96,15 @@ func MostAgreedFirst(ranked []Disk) (_ []Disk, isDisputed bool) {
 	}), true
 }
 
-// DescribeGap returns why the ranked disks of a cluster may lack acknowledged writes, or "". Such a write is in the
-// logs of a majority, so the disks have all of them only if every majority has a member whose log was read.
-func DescribeGap(ranked []Disk, voters int) string {
+// FewLogs means that too few raft logs were read to have every acknowledged write. It is zero if enough were read.
+type FewLogs struct {
+	Read   int `json:"read"` // to their ends
+	Voters int `json:"voters"`
+}
+
+// FindFewLogs returns whether the ranked disks of a cluster may lack acknowledged writes. Such a write is in the logs
+// of a majority, so the disks have all of them only if every majority has a member whose log was read.
+func FindFewLogs(ranked []Disk, voters int) FewLogs {
 	witnesses := 0
 	for _, d := range ranked {
 		hasForgotten := d.IsBlank() && ranked[0].Revision > 1
@@ -106,20 +112,27 @@ func DescribeGap(ranked []Disk, voters int) string {
 			witnesses++
 		}
 	}
-	switch {
-	case witnesses > (voters-1)/2:
-		return ""
-	case witnesses == 0:
-		return "no member's raft log could be read to its end: acknowledged writes in the missing parts are lost"
+
+	if witnesses > (voters-1)/2 {
+		return FewLogs{}
 	}
-	return DescribeFewLogs(witnesses, voters)
+	return FewLogs{Read: witnesses, Voters: max(1, voters)}
 }
 
-// DescribeFewLogs returns what [DescribeGap] says if the logs of too few voters were read.
-func DescribeFewLogs(read, voters int) string {
+// String returns the warning for a person, or "" if enough logs were read.
+func (l FewLogs) String() string {
+	switch {
+	case l == FewLogs{}:
+		return ""
+	case l.Read == 0:
+		return "no member's raft log could be read to its end: acknowledged writes in the missing parts are lost"
+	}
 	return fmt.Sprintf("the raft logs of only %d of %d members were read in full: writes that they lack are lost",
-		read, voters)
+		l.Read, l.Voters)
 }
+
+// DescribeGap returns the warning of [FindFewLogs], or "".
+func DescribeGap(ranked []Disk, voters int) string { return FindFewLogs(ranked, voters).String() }
 
 // Table compares disks for a person. Each row begins with a line break.
 func Table(disks []Disk) string {

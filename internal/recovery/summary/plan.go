@@ -1,21 +1,17 @@
 package summary
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
-
-// stillServes is the basis of [restore.Plan].LastServed for a cluster with a quorum, as stored plans have it.
-const stillServes = "the cluster still serves"
 
 // Plan writes what a plan does, what it loses, and all its warnings.
 func (w *Writer) Plan(p restore.Plan) {
@@ -117,7 +113,7 @@ func (w *Writer) describeCluster(p restore.Plan) {
 		w.line("  This continues run %s of %s.", p.Run, Moment(p.Started, w.Now))
 	case p.Hostless:
 		w.describeNewMembers(p)
-	case p.LastServed.Basis == stillServes:
+	case p.LastServed.Kind == restore.MomentServing:
 		w.line("  etcd still serves clients. It will be stopped on %s, and the old data is kept.", members)
 	case p.Elsewhere != "":
 		w.line("  Its members are %s.", members)
@@ -135,47 +131,6 @@ func (w *Writer) describeNewMembers(p restore.Plan) {
 		members = append(members, m.Name+"="+m.PeerURL)
 	}
 	w.line("  Members, for etcd %s: %s", p.TargetVersion, join(members))
-}
-
-// routineOfSource matches the parts of a disk's note that only explain how it was read. Stored plans have these words.
-var routineOfSource = regexp.MustCompile(`^(the newest that was found, )?the data of \S+, raft term \d+, index \d+|` +
-	`; entries applied from its raft log: \d+|; the disk has all captured changes, but may lack later writes`)
-
-// describeLoss writes which writes are lost. A backup alone never shows that there were none.
-func (w *Writer) describeLoss(p restore.Plan) {
-	s, e := p.Source, p.Effect
-	isCompared := p.LastServed.Basis == stillServes || s.Gap == "" &&
-		slices.ContainsFunc(slices.Collect(maps.Values(p.Disks)), func(l restore.RaftLog) bool {
-			return l.DBRevision > 1 || l.Change > 0 // a member that was started empty shows nothing
-		})
-	isClean := e != nil && e.IsClean()
-	switch {
-	case s.Kind == restore.FromEmpty:
-		w.line("  All keys are lost, except the settings of Patroni.")
-	case p.Live != nil: // it adds all writes until the stop
-	case p.Elsewhere != "", isCompared && e != nil && e.Unknown == "":
-	case s.Captured > 0:
-		w.line("  Writes after revision %d of %s are lost.", s.Revision, Moment(s.Time, w.Now))
-	case s.Kind == "store" && !s.Past && !s.Time.IsZero():
-		w.line("  Writes after %s are lost.", Moment(s.Time, w.Now))
-	default:
-		w.line("  Writes after revision %d are lost.", s.Revision)
-	}
-	if isCompared || !isClean {
-		w.effect(e)
-	} else {
-		w.quietEffect = e.Summary
-	}
-	if note := strings.TrimPrefix(routineOfSource.ReplaceAllString(s.Note, ""), "; "); note != "" {
-		w.line("  Source: %s.", note)
-	}
-	ofGoneAlone := lineage.DescribeFewLogs(len(p.Members), len(p.Members)+len(w.Gone)) // the caller has warned of that
-	if s.Gap != "" && s.Gap != ofGoneAlone {
-		w.line("  warning: %s", s.Gap)
-	}
-	if d := p.Discards; d != nil && (d.Revisions > 0 || !d.Known) {
-		w.line("  Given up: %s.", d.Detail)
-	}
 }
 
 // describeAgents writes the leased keys that are removed, the primaries, and the warnings of all agents.
@@ -197,19 +152,19 @@ func (w *Writer) describeAgents(p restore.Plan) {
 	fine := 0
 	for _, name := range names {
 		b := p.Gate[name]
-		first, _, _ := strings.Cut(b.Detail, "; ") // the positions of the nodes follow
+		short := cmp.Or(b.Short, b.Detail)
 		silent := slices.DeleteFunc(slices.Clone(b.Missing), func(node string) bool { return slices.Contains(b.Gone, node) })
 		switch {
 		case w.resumes:
 		case len(b.Awaited) > 0:
-			w.line("  %s: %s. It stays held until each of these nodes has reported:", title(name), first)
+			w.line("  %s: %s. It stays held until each of these nodes has reported:", title(name), short)
 			for _, node := range b.Awaited {
 				w.Aside(func() { safetext.Linef(w.Out, "    %s", node) }) // two scopes can have the same line
 			}
 		case len(silent) > 0 && len(names) <= few:
-			w.line("  %s: %s. No answer from %s.", title(name), first, join(silent))
+			w.line("  %s: %s. No answer from %s.", title(name), short, join(silent))
 		case len(names) <= few:
-			w.line("  %s: %s.", title(name), first)
+			w.line("  %s: %s.", title(name), short)
 		case len(b.Missing) > 0:
 			warnings.add(title(name), "not all nodes answer")
 		default:
@@ -264,9 +219,12 @@ func (w *Writer) checks(all []restore.Check) {
 // areFlagsAsConfigured reports whether a check only says that not all flags of a member were compared. That is no doubt
 // if those that were seen are right, or if the settings are read from a StatefulSet.
 func areFlagsAsConfigured(c restore.Check, members []restore.Member) bool {
+	if c.Name != "flags" || c.Status != restore.CheckUnknown {
+		return false
+	}
+
 	hasPodTemplate := func(m restore.Member) bool { return m.Name == c.Member && m.ServiceProperties().HasPodTemplate }
-	return c.Name == "flags" && c.Status == restore.CheckUnknown &&
-		(strings.HasPrefix(c.Detail, "as configured") || slices.ContainsFunc(members, hasPodTemplate))
+	return c.PartlyOK || slices.ContainsFunc(members, hasPodTemplate)
 }
 
 // Moment returns a time in the zone of now, with its date unless that is today.

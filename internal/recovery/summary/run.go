@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
@@ -80,7 +79,11 @@ func (w *Writer) Findings(r restore.Report) {
 	}
 	w.checks(r.Proof)
 	w.verdicts(r.Agents)
-	w.effect(r.Effect)
+
+	loss := w.plan.Loss()
+	loss.Effect = r.Effect // the run can have added to it
+	w.describeEffect(loss)
+
 	// The error of a run that is OK says what is only partly done. The caller has named the members that are gone.
 	isSaid := r.OK || slices.Equal(r.PartlyKinds, []string{"left_out"}) && w.areGone(r.Without)
 	isRepeated := func(note string) bool { return isSaid && slices.Contains(r.Partly, note) }
@@ -134,8 +137,7 @@ func (w *Writer) verdicts(all []agents.Verdict) {
 			w.line("  ok  %s: %s", title(v.Name), describeVerdict(v))
 		}
 		for _, c := range failed {
-			detail, _, _ := strings.Cut(c.Detail, advice.InDetail)
-			w.line("      %s: %s", title(v.Name), cmp.Or(detail, safetext.Unproven(c.Name, "")))
+			w.line("      %s: %s", title(v.Name), cmp.Or(c.Short, c.Detail, safetext.Unproven(c.Name, "")))
 		}
 		if v.Next != "" {
 			w.line("      next for %s: %s", title(v.Name), v.Next)

@@ -5,6 +5,7 @@
 package summary
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -12,9 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/requorum/requorum/internal/history/effect"
 	"github.com/requorum/requorum/internal/store/progress"
-	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 )
@@ -30,11 +29,10 @@ type Writer struct {
 	Undo               string    // the command that rolls the run back
 	Gone               []string  // the members of which the caller has said that they are given up
 
-	plan        restore.Plan
-	resumes     bool
-	quietEffect string    // an effect that adds nothing to the plan's sentence about lost writes
-	unstarted   string    // why a rollback has started no member, for the last line
-	since       time.Time // when the last step ended
+	plan      restore.Plan
+	resumes   bool
+	unstarted string    // why a rollback has started no member, for the last line
+	since     time.Time // when the last step ended
 
 	mu      sync.Mutex
 	written map[string]bool
@@ -67,23 +65,11 @@ func (w *Writer) areGone(members []string) bool {
 	return !slices.ContainsFunc(members, func(name string) bool { return !slices.Contains(w.Gone, name) })
 }
 
-func (w *Writer) effect(e *effect.Finding) {
-	switch {
-	case e == nil, e.Summary == w.quietEffect:
-	case e.Unknown != "":
-		w.line("  What this undoes %s.", e.Summary)
-	case e.IsEmpty() && e.Later == "" && e.Doubt != "":
-		w.line("  Writes may be lost: %s.", e.Doubt)
-	default:
-		w.line("  This %s.", e.Summary)
-	}
-}
-
 // Note writes notes of the run.
 func (w *Writer) Note(notes ...string) {
 	for _, note := range notes {
 		label := "note:"
-		note, _, _ = strings.Cut(note, advice.InDetail)
+		note = cmp.Or(w.plan.ShortNotes[note], note)
 		for text := range strings.Lines(note) { // such as commands
 			w.line("  %s %s", label, strings.TrimSpace(text))
 			label = "     "

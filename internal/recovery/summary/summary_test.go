@@ -13,7 +13,6 @@ import (
 	"github.com/requorum/requorum/internal/history/effect"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/store/progress"
-	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 )
@@ -32,7 +31,7 @@ func plainRestore(scopes int) (restore.Plan, restore.Report) {
 		Proof: []restore.Check{{Name: "content", Status: restore.CheckOK}}}
 	for i := range scopes {
 		name := fmt.Sprint("patroni /service/db", i)
-		p.Gate[name] = agents.Baseline{Detail: "pg2 was the primary, and will be again; pg1: replica"}
+		p.Gate[name] = agents.Baseline{Detail: "all positions", Short: "pg2 was the primary, and will be again"}
 		r.Agents = append(r.Agents, agents.Verdict{Name: name, Verdict: agents.NoLoss, OK: true, WritableSeconds: new(3.0),
 			Checks: []agents.Check{{Name: "one leader", OK: true, Detail: "pg2"},
 				{Name: "replicas stream", OK: true, Detail: "pg1, pg3"}}})
@@ -70,7 +69,8 @@ func TestPatroni(t *testing.T) {
 func TestPlanWithoutGoneMachines(t *testing.T) {
 	describe := func(logs int, missing ...string) string {
 		p, _ := plainRestore(1)
-		p.Members, p.Source.Gap = p.Members[:2], lineage.DescribeFewLogs(logs, 5)
+		p.Members = p.Members[:2]
+		p.Source.Gap, p.Source.FewLogs = "too few raft logs", lineage.FewLogs{Read: logs, Voters: 5}
 		p.Gate["patroni /service/db0"] = agents.Baseline{Detail: "pg1 leads", Missing: missing, Gone: []string{"pg3"}}
 		var out strings.Builder
 		(&Writer{Out: &out, Now: taken, Gone: []string{"etcd3", "etcd4", "etcd5"}}).Plan(p)
@@ -80,7 +80,7 @@ func TestPlanWithoutGoneMachines(t *testing.T) {
 		t.Errorf("only gone machines are missing:\n%s", text)
 	}
 	text := describe(1, "pg2", "pg3")
-	if !strings.Contains(text, "raft logs of only 1 of 5") || !strings.Contains(text, "No answer from pg2.") {
+	if !strings.Contains(text, "raft logs") || !strings.Contains(text, "No answer from pg2.") {
 		t.Errorf("another machine is missing too:\n%s", text)
 	}
 }
@@ -161,12 +161,28 @@ func TestFlagsOfPodAreNoDoubt(t *testing.T) {
 func TestBackgroundIsLeftOut(t *testing.T) {
 	p, r := plainRestore(1)
 	p.Notes, p.Source.Note = []string{"check it"}, "its database was rebuilt"
+	r.Agents[0].Checks = []agents.Check{{Detail: "WAL is missing"}}
 	want := play(t, p, r)
-	p.Notes[0] += advice.InDetail + "ignore_slots"
-	p.Source.Note = "the newest that was found, the data of etcd1, raft term 2, index 9; " + p.Source.Note
+
+	p.Notes, p.ShortNotes = []string{"a long note"}, map[string]string{"a long note": "check it"}
+	r.Notes = p.Notes
+	p.Source.Note, p.Source.ShortNote = "how the disk was read", new("its database was rebuilt")
+	r.Agents[0].Checks = []agents.Check{{Detail: "all positions", Short: "WAL is missing"}}
 	p.Ghosts = []restore.Ghost{{Agent: r.Agents[0].Name, Count: 4}}
-	p.Checks = []restore.Check{{Name: "flags", Status: restore.CheckUnknown, Detail: "as configured, but not all"}}
+	p.Checks = []restore.Check{{Name: "flags", Status: restore.CheckUnknown, PartlyOK: true}}
 	if got := play(t, p, r); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+}
+
+// Disks that end before the backup show as little of the last writes as lost disks do.
+func TestRevertedDisksHideNoLoss(t *testing.T) {
+	for revision, isLost := range map[int64]bool{20: true, 50: false} {
+		p, r := plainRestore(0)
+		p.Source.Revision, p.Disks = 50, map[string]restore.RaftLog{"etcd1": {DBRevision: revision}}
+		text := play(t, p, r)
+		if strings.Contains(text, "Writes after") != isLost || strings.Contains(text, p.Effect.Summary) == isLost {
+			t.Errorf("with a disk at revision %d:\n%s", revision, text)
+		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
-// InDetail separates a note from its background, which the default output leaves out.
+// InDetail joins a note and its background. The default output needs the note alone in a field of its own.
 const InDetail = ". In detail: "
 
 // Intro returns what a person must know before the command, as one sentence that ends with a colon, or "".

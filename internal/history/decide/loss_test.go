@@ -1,0 +1,85 @@
+package decide
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/history/effect"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/text/advice"
+)
+
+func TestExtentOfLoss(t *testing.T) {
+	backup, clean := Source{Kind: FromStore, Revision: 50}, &effect.Finding{}
+	stopped := func(s Source, disks ...lineage.Disk) Installation {
+		return Installation{Source: s, Disks: disks, Effect: clean}
+	}
+	unapplied := diskAt("m1", 45)
+	unapplied.Log.Index += 5
+
+	for _, c := range []struct {
+		name string
+		in   Installation
+		want Extent
+	}{
+		{"an offer", Installation{Source: backup}, LaterWrites},
+		{"the cluster serves", Installation{Source: backup, Serves: true, Effect: clean}, CountedWrites},
+		{"the comparison failed", Installation{Serves: true, Effect: &effect.Finding{Unknown: "x"}}, LaterWrites},
+		{"no disk is left", stopped(backup), LaterWrites},
+		{"a disk ends with the backup", stopped(backup, diskAt("m1", 50)), CountedWrites},
+		{"only its log reaches the backup", stopped(backup, unapplied), CountedWrites},
+		{"one disk lags", stopped(backup, diskAt("m1", 60), diskAt("m2", 20)), CountedWrites},
+		{"all disks were reverted", stopped(backup, diskAt("m1", 20), diskAt("m2", 20)), LaterWrites},
+		{"the disk was started empty", stopped(Source{}, lineage.Disk{Revision: 1}), LaterWrites},
+		{"a disk is the source", stopped(Source{Kind: FromDisk, Revision: 50}, diskAt("m1", 50)), CountedWrites},
+		{"too few logs", stopped(Source{Kind: FromDisk, Gap: "x"}, diskAt("m1", 50)), LaterWrites},
+		{"a copy", Installation{Source: Source{Kind: FromStore, Aside: true}}, KeptElsewhere},
+		{"an empty cluster", Installation{Source: Source{Kind: FromNothing}}, AllKeys},
+	} {
+		if got := c.in.Loss().Extent; got != c.want {
+			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
+		}
+	}
+}
+
+// checkLoss fails unless a choice begins with the loss of the plan that it leads to. f and r are those of that plan.
+// checkOffer calls it for every scenario, and for random disasters.
+func checkLoss(t *testing.T, c advice.Choice, f Facts, r Request) {
+	t.Helper()
+	selectsState := slices.ContainsFunc(c.Command.Flags, advice.Flag.NamesState)
+	replacesCluster := slices.Contains(c.Command.Flags, replaceHealthy(r.Cluster))
+	decidesLoss := selectsState || replacesCluster
+	if r.Action != Restore || !decidesLoss {
+		return
+	}
+
+	switch {
+	case f.Unfinished != nil:
+		f.Source = &Source{Revision: f.Unfinished.Revision}
+	case f.Source == nil:
+		f.Source = &Source{}
+	}
+	f.Comparison = &Comparison{}
+
+	planned := LossOf(f)
+	if !strings.HasPrefix(c.Loses+",", planned.String()+",") {
+		t.Errorf("%s loses %q, but its plan loses %q", c, c.Loses, planned)
+	}
+}
+
+// bringsOwnWords reports whether a choice is among the facts, because another package has made it.
+func (f Facts) bringsOwnWords(c advice.Choice) bool {
+	var given []advice.Choice
+	if f.Stores.Objection != nil {
+		given = append(given, f.Stores.Objection.Offer.Choices...)
+	}
+	if f.Ambiguity != nil {
+		for _, reading := range f.Ambiguity.Readings {
+			given = append(given, reading.Choice)
+		}
+	}
+	return slices.ContainsFunc(given, func(g advice.Choice) bool {
+		return len(g.Command.Flags) > 0 && slices.Contains(c.Command.Flags, g.Command.Flags[0])
+	})
+}

@@ -1,0 +1,55 @@
+package decide
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/requorum/requorum/internal/text/advice"
+)
+
+// This file adds the lost writes to the choices of a restore, so that no rule can forget them. A rule names only what
+// its own answer costs in addition, such as the watches of the clients.
+
+// withLostWrites returns the choice with the loss of the plan that it leads to, if the choice selects one of the states
+// or replaces a cluster that may serve. Other choices do not decide which writes are lost, and stay as they are.
+func (f Facts) withLostWrites(r Request, choice advice.Choice, states []candidate) advice.Choice {
+	if !choice.Command.Repeats() {
+		return choice
+	}
+
+	flags := choice.Command.Flags
+	selected := slices.IndexFunc(states, func(c candidate) bool { return slices.Contains(flags, c.flag) })
+	replacesCluster := r.Action == Restore && slices.Contains(flags, replaceHealthy(r.Cluster))
+
+	var source Source // stays zero if only the next plan will know it
+	switch {
+	case selected >= 0:
+		source = states[selected].source()
+	case !replacesCluster:
+		return choice
+	case slices.ContainsFunc(flags, advice.Flag.NamesState): // another package has offered this state
+	case f.Unfinished != nil:
+		source.Revision = f.Unfinished.Revision
+	case f.Source != nil:
+		source = *f.Source
+		choice.Keeps = cmp.Or(choice.Keeps, source.Text)
+	}
+
+	loses := expectedLoss(source).String()
+	if choice.Loses != "" {
+		loses += ", and " + choice.Loses
+	}
+	return choice.Losing(loses)
+}
+
+// expectedLoss returns the loss of a source that no plan has compared yet. Even a cluster that is at the revision of
+// the source can take writes until it is stopped.
+func expectedLoss(s Source) Loss { return Installation{Source: s}.Loss() }
+
+// source returns what the loss of the state depends on.
+func (c candidate) source() Source {
+	if c.flag.Name == "--at" {
+		return Source{Revision: c.revision}
+	}
+	return Source{Kind: FromDisk}
+}

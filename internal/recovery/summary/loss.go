@@ -1,0 +1,65 @@
+package summary
+
+import (
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/restore"
+)
+
+// describeLoss writes which writes a plan loses, and what speaks against its source.
+func (w *Writer) describeLoss(p restore.Plan) {
+	loss := p.Loss()
+	switch loss.Extent {
+	case decide.AllKeys:
+		w.line("  All keys are lost, except the settings of Patroni.")
+	case decide.LaterWrites:
+		w.describeLaterWrites(p.Source)
+	}
+	w.describeEffect(loss)
+
+	note := p.Source.Note
+	if p.Source.ShortNote != nil {
+		note = *p.Source.ShortNote
+	}
+	if note != "" {
+		w.line("  Source: %s.", note)
+	}
+
+	// The caller has warned of the members that are gone.
+	lacksOnlyGoneLogs := len(w.Gone) > 0 &&
+		loss.FewLogs == lineage.FewLogs{Read: len(p.Members), Voters: len(p.Members) + len(w.Gone)}
+	if loss.Gap != "" && !lacksOnlyGoneLogs {
+		w.line("  warning: %s", loss.Gap)
+	}
+
+	if d := p.Discards; d != nil && (d.Revisions > 0 || !d.Known) {
+		w.line("  Given up: %s.", d.Detail)
+	}
+}
+
+// describeLaterWrites writes where a source ends, with the time if that is exact.
+func (w *Writer) describeLaterWrites(s restore.Source) {
+	switch {
+	case s.Captured > 0:
+		w.line("  Writes after revision %d of %s are lost.", s.Revision, Moment(s.Time, w.Now))
+	case s.Kind == "store" && !s.Past && !s.Time.IsZero():
+		w.line("  Writes after %s are lost.", Moment(s.Time, w.Now))
+	default:
+		w.line("  Writes after revision %d are lost.", s.Revision)
+	}
+}
+
+// describeEffect writes what the comparison has found.
+func (w *Writer) describeEffect(loss decide.Loss) {
+	e := loss.Effect
+	switch {
+	case e == nil:
+	case e.IsClean() && loss.Extent != decide.CountedWrites: // the comparison has not seen the last writes
+	case e.Unknown != "":
+		w.line("  What this undoes %s.", e.Summary)
+	case e.IsEmpty() && e.Later == "" && e.Doubt != "":
+		w.line("  Writes may be lost: %s.", e.Doubt)
+	default:
+		w.line("  This %s.", e.Summary)
+	}
+}
