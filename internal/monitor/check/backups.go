@@ -21,92 +21,154 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// checkBackups judges what the stores contain, and whether it belongs to the cluster that answers.
+// checkBackups adds to c what the stores contain, and whether it belongs to the cluster that answers.
 func (t Target) checkBackups(ctx context.Context, c *Result) {
 	for _, missing := range t.MissingDisks {
-		c.add(health.NewFinding(problem.Warning, health.Stores, missing, ""))
+		c.warn(health.Stores, missing)
 	}
+
 	repo, err := t.Repository(ctx)
 	if err != nil {
 		c.Unread, c.Facts.Stores.Unseen = true, []string{"the stores cannot be opened"}
 		c.add(health.Failure(problem.Unknown, health.Stores, "backups", err))
 		return
 	}
-	var s health.Stored
-	s.Snapshots, s.SnapshotsErr = repo.Marked(ctx)
-	repo.FailUnreadable(ctx, s.Snapshots)
-	s.Holds, s.HoldsErr = repo.Holds(ctx)
-	lines, err := repo.Lines(ctx)
-	if err != nil && s.SnapshotsErr == nil { // an unreachable store is reported with the backups
-		c.add(health.NewFinding(problem.Warning, health.Stores, "backups can fail, because a line cannot be read: "+
-			err.Error(), ""))
-	} else if missing := identity.RequireLines(lines, s.Snapshots); err == nil && missing != nil {
-		c.add(health.NewFinding(problem.Warning, health.Stores, missing.Error(), ""))
-	}
-	finder := &state.Finder{Backups: repo, Lines: lines, Snaps: s.Snapshots, Unlisted: errors.Join(s.SnapshotsErr, err),
-		Now: time.Now(), Create: t.Create, Progress: progress.Discard{}}
+
+	// Gather what the stores list, and how the running cluster relates to it.
+	f := t.listStores(ctx, repo)
+	finder := &state.Finder{Backups: repo, Lines: f.lines, Snaps: f.stored.Snapshots, Now: time.Now(),
+		Unlisted: errors.Join(f.stored.SnapshotsErr, f.linesErr), Create: t.Create, Progress: progress.Discard{}}
 	defer finder.Close()
-	c.Facts.Stores, c.Facts.Hold = finder.Summarize(ctx), health.HoldFact(s.Holds)
-	unconfirmed := unconfirmedLines(c.Cluster, lines)
-	c.add(unconfirmed...)
-	if slices.ContainsFunc(c.Members, func(m Member) bool { return m.Error == "" }) {
-		for _, f := range t.CompareRunning(ctx, repo) {
-			switch {
-			case f.Kind == identity.MixedUp:
-				c.add(health.NewFinding(problem.Critical, health.Mixed, f.What, f.Advice(t.Name)))
-			case len(unconfirmed) == 0: // otherwise it is reported already
-				c.add(health.NewFinding(problem.Warning, health.Rebuilt, f.What, f.Advice(t.Name)))
-			}
-		}
+	c.Facts.Stores, c.Facts.Hold = finder.Summarize(ctx), health.HoldFact(f.stored.Holds)
+	f.running = t.compareWithStores(ctx, repo, c)
+
+	// Report what does not fit, and run the searches that make sense for this cluster.
+	v := judgeBackups(f)
+	c.addBackupVerdict(f, v)
+	if v.searchesUnsettled {
+		c.warnUnsettled(ctx, repo.Changes(), f.running.history, f.lines, f.stored.Snapshots)
 	}
-	var h identity.Continuity
-	if c.Serving == health.ServingYes {
-		h = t.history(ctx, repo, c.observed.Statuses)
-		c.Facts.WentBack, c.Facts.Stores.Unproven = health.WentBackFact(c.Cluster, h), describeUncompared(h, c.Facts.Stores)
-		if h.WentBack == "" && len(s.Holds) == 0 {
-			c.warnUnsettled(ctx, repo.Changes(), h, lines, s.Snapshots)
-		}
+	if v.searchesDeletion {
+		t.findDeletion(ctx, repo, finder, f.running.history.Line.Line, c)
 	}
-	isMixed := len(c.observed.ClusterIDs) > 1 ||
-		slices.ContainsFunc(c.found, func(p health.Finding) bool { return p.Name == health.Mixed })
-	continuesLine := h.Backup.ID != "" && !h.New && h.WentBack == "" && !isMixed && len(s.Holds) == 0
-	if continuesLine && t.Create != nil {
-		t.findDeletion(ctx, repo, finder, h.Line.Line, c)
+
+	// Complete what is known of the stores, and compare it with the objectives.
+	t.readRuns(ctx, repo, &f.stored, c)
+	now := time.Now()
+	t.checkNewest(ctx, repo, &f, now, c)
+	f.stored.Tampered = repo.Changes().Trust.Audit(ctx)
+	t.readReadiness(ctx, repo, &f.stored, v, c)
+	c.add(f.stored.Judge(c.Cluster, now, t.Objectives)...)
+}
+
+// listStores returns the facts that need no running cluster.
+func (t Target) listStores(ctx context.Context, repo *repository.Repository) backupFacts {
+	f := backupFacts{hasSpool: t.Create != nil}
+	f.stored.LacksDisk = len(t.MissingDisks) > 0
+
+	f.stored.Snapshots, f.stored.SnapshotsErr = repo.Marked(ctx)
+	repo.FailUnreadable(ctx, f.stored.Snapshots)
+	f.stored.Holds, f.stored.HoldsErr = repo.Holds(ctx)
+	f.lines, f.linesErr = repo.Lines(ctx)
+	return f
+}
+
+// compareWithStores asks the members that c has observed whether they are the cluster of the backups.
+func (t Target) compareWithStores(ctx context.Context, repo *repository.Repository, c *Result) runningFacts {
+	running := runningFacts{serves: c.Serving == health.ServingYes, clusterIDs: len(c.observed.ClusterIDs)}
+
+	// One member can show whose cluster it is, but only a quorum has the present data.
+	hasAnswer := slices.ContainsFunc(c.Members, func(m Member) bool { return m.Error == "" })
+	if hasAnswer {
+		running.mismatches = t.CompareRunning(ctx, repo)
 	}
+	if running.serves {
+		running.history = t.history(ctx, repo, c.observed.Statuses)
+	}
+	return running
+}
+
+// addBackupVerdict adds the problems of a verdict, and the facts from which the diagnosis finds further ones.
+func (c *Result) addBackupVerdict(f backupFacts, v backupVerdict) {
+	c.Unread = v.mayHideBackups
+
+	switch v.lines {
+	case linesUnreadable:
+		c.warn(health.Stores, "backups can fail, because a line cannot be read: "+f.linesErr.Error())
+	case linesMissing:
+		c.warn(health.Stores, identity.RequireLines(f.lines, f.stored.Snapshots).Error())
+	}
+
+	if len(v.unconfirmed) > 0 {
+		c.add(describeUnconfirmed(c.Cluster, v.unconfirmed))
+	}
+	for _, m := range v.mixedUp {
+		c.add(health.NewFinding(problem.Critical, health.Mixed, m.What, m.Advice(c.Cluster)))
+	}
+	for _, m := range v.moved {
+		c.add(health.NewFinding(problem.Warning, health.Rebuilt, m.What, m.Advice(c.Cluster)))
+	}
+
+	if f.running.serves {
+		c.Facts.WentBack = health.WentBackFact(c.Cluster, f.running.history)
+		c.Facts.Stores.Unproven = describeUncompared(f.running.history, c.Facts.Stores)
+	}
+}
+
+// readRuns adds to s and c what the records of restores and drills show.
+func (t Target) readRuns(ctx context.Context, repo *repository.Repository, s *health.Stored, c *Result) {
 	restores, err := repo.Restores(ctx)
-	c.gone = findGoneMachines(restores)
 	s.Verdicts, s.VerdictsErr = OpenVerdicts(restores, s.Snapshots), err
+	c.gone = findGoneMachines(restores)
+
 	if t.Objectives.DrillAge > 0 {
-		var last *drills.Past
-		if last, s.LastDrillErr = new(drills.Memory).Last(ctx, repo); last != nil {
+		last, err := new(drills.Memory).Last(ctx, repo)
+		s.LastDrillErr = err
+		if last != nil {
 			s.LastDrill = last.Started
 		}
 	}
-	now := time.Now()
-	if newest, ok := s.Newest(); ok {
-		c.LastBackup = &Backup{ID: newest.ID, AgeSeconds: now.Sub(newest.Time).Seconds()}
-		if t.Capture > 0 {
-			s.Changes = t.checkCapture(ctx, repo, t.askHead(ctx, h, c.observed.Statuses), c)
-			c.Capture = &Capture{s.Changes.Stored.UTC(), max(0, now.Sub(s.Changes.Stored).Seconds())}
-		}
-		m, _ := repo.Manifest(ctx, newest) // FailUnreadable has read it
-		s.MissingFiles = m.MissingFiles
-		if s.SnapshotsErr == nil {
-			c.add(missingCopies(ctx, repo, c.Cluster, newest, s.Snapshots)...)
-			c.add(missingBackups(ctx, repo, c.Cluster, lines, s.Snapshots, newest)...)
-		}
+}
+
+// checkNewest adds to f and c the newest good backup, the changes that were captured, and what a store lacks.
+func (t Target) checkNewest(ctx context.Context, repo *repository.Repository, f *backupFacts, now time.Time,
+	c *Result) {
+	s := &f.stored
+	newest, exists := s.Newest()
+	if !exists {
+		return
 	}
-	s.Tampered = repo.Changes().Trust.Audit(ctx)
+	c.LastBackup = &Backup{ID: newest.ID, AgeSeconds: now.Sub(newest.Time).Seconds()}
+
+	if t.Capture > 0 {
+		s.Changes = t.checkCapture(ctx, repo, t.askHead(ctx, f.running.history, c.observed.Statuses), c)
+		c.Capture = &Capture{s.Changes.Stored.UTC(), max(0, now.Sub(s.Changes.Stored).Seconds())}
+	}
+
+	manifest, _ := repo.Manifest(ctx, newest) // FailUnreadable has read it
+	s.MissingFiles = manifest.MissingFiles
+
+	// A backup is known to be missing only if every store was listed.
+	if s.SnapshotsErr == nil {
+		c.add(missingCopies(ctx, repo, c.Cluster, newest, s.Snapshots)...)
+		c.add(missingBackups(ctx, repo, c.Cluster, f.lines, s.Snapshots, newest)...)
+	}
+}
+
+// readReadiness adds to s and c the last answer to whether a restore would work.
+func (t Target) readReadiness(ctx context.Context, repo *repository.Repository, s *health.Stored, v backupVerdict,
+	c *Result) {
 	glance := readiness.Glance{Repository: repo, Backups: s.Snapshots}
-	if c.Serving == health.ServingYes && !isMixed {
+	if v.trustsMemberList {
 		glance = t.Glance(ctx, repo, s.Snapshots)
 	}
-	if s.Readiness, err = t.LastReadiness(ctx, glance); err == nil || s.Readiness.HasFailed() { // else it is unknown
-		c.Readiness = s.Readiness
+
+	// After an error, a failure still counts, but a success may be outdated.
+	last, err := t.LastReadiness(ctx, glance)
+	s.Readiness = last
+	if err == nil || last.HasFailed() {
+		c.Readiness = last
 	}
-	s.LacksDisk = len(t.MissingDisks) > 0
-	c.Unread = c.LastBackup == nil && (s.SnapshotsErr != nil || s.LacksDisk)
-	c.add(s.Judge(c.Cluster, now, t.Objectives)...)
 }
 
 // describeUncompared returns why a cluster that serves is not known to continue the backups that were found, or "".
@@ -184,20 +246,11 @@ func missingBackups(ctx context.Context, repo *repository.Repository, name strin
 	return problems
 }
 
-// unconfirmedLines returns a problem if there are histories at other addresses that no one has confirmed.
-func unconfirmedLines(name string, lines []catalog.Line) (problems []health.Finding) {
-	var ids []string
-	for _, l := range lines {
-		if l.Elsewhere && l.Unconfirmed() {
-			ids = append(ids, l.Line)
-		}
-	}
-	if len(ids) == 0 {
-		return nil
-	}
-	return []health.Finding{warning(health.Rebuilt,
+// describeUnconfirmed returns the problem of histories at other addresses that no one has confirmed.
+func describeUnconfirmed(name string, ids []string) health.Finding {
+	return warning(health.Rebuilt,
 		fmt.Sprintf("two clusters are backed up as %s: nobody has confirmed history %s, whose members have other "+
 			"addresses", name, strings.Join(ids, ", ")),
 		advice.Run("check", name).After("correct the configuration of the other cluster"),
-		advice.Run("lines accept", name, ids[0]).OnlyIf(name+" was moved to these addresses"))}
+		advice.Run("lines accept", name, ids[0]).OnlyIf(name+" was moved to these addresses"))
 }
