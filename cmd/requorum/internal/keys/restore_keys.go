@@ -12,12 +12,14 @@ import (
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/recovery/restorekeys"
 	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/upkeep/safetycopy"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 // RestoreKeysFlags are the flags of restore-keys.
@@ -29,9 +31,6 @@ type RestoreKeysFlags struct {
 	all, dryRun, Yes bool
 	again            []advice.Flag // the given flags that an undo needs, too
 }
-
-// resets reports whether keys that exist get their past values, too.
-func (f RestoreKeysFlags) resets() bool { return f.Overwrite || f.Exact }
 
 func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 	var f RestoreKeysFlags
@@ -92,22 +91,24 @@ func isNoCluster(a *cli.App, cmd *cobra.Command, arg string) bool {
 	return len(names) > 0 && !slices.Contains(names, arg)
 }
 
+// Mistakes in the flags of restore-keys.
+var (
+	errEmptyPrefix = cli.Usage("--prefix is empty: for every key of the cluster, give --all-keys")
+	errEmptyKey    = cli.Usage("--key is empty")
+	errAllAndSome  = cli.Usage("either --all-keys, or --prefix and --key")
+	errUndoAndAt   = cli.Usage("either --undo or --at")
+	errNoSelection = cli.Usage("KEY is missing: which keys to put back; with --prefix, all that begin with it")
+)
+
 // RunRestoreKeys puts keys back into the running cluster name.
 func RunRestoreKeys(ctx context.Context, env *wiring.Env, f RestoreKeysFlags, name string) error {
-	switch {
-	case slices.Contains(f.Prefixes, ""): // such as an unset variable of a script
-		return cli.Usage("--prefix is empty: for every key of the cluster, give --all-keys")
-	case f.all && len(f.Prefixes)+len(f.keys) > 0:
-		return cli.Usage("either --all-keys, or --prefix and --key")
-	case f.undo != "" && f.At != "":
-		return cli.Usage("either --undo or --at")
-	case !f.all && f.undo == "" && len(f.Prefixes)+len(f.keys) == 0:
-		return cli.Usage("KEY is missing: which keys to put back; with --prefix, all that begin with it")
-	case slices.Contains(f.keys, ""):
-		return cli.Usage("--key is empty")
-	case !f.Yes && !f.dryRun && !cli.IsTerminal(env.In):
+	if err := f.validate(); err != nil {
+		return err
+	}
+	if f.mayAsk() && !cli.IsTerminal(env.In) {
 		return cli.NeedsYes("there is no terminal to ask on, so give --yes; --dry-run shows what would be written")
 	}
+
 	t, err := env.TargetOr(&f.from, name)
 	if err != nil {
 		return err
@@ -115,70 +116,125 @@ func RunRestoreKeys(ctx context.Context, env *wiring.Env, f RestoreKeysFlags, na
 	if t.Cluster.CannotSign() { // so the saved keys have no signature
 		f.again = append(f.again, advice.Switch(trust.Flag))
 	}
-	client, err := t.Dial()
+
+	run := &keysRun{target: t, flags: f}
+	run.client, err = t.Dial()
 	if err != nil {
 		return err
 	}
-	defer client.Close()
-	places := safetycopy.Places{Take: backup.TakeOptions{Cluster: t.Cluster.Name, Spool: t.Spool(), Command: t.Command(),
-		Version: t.Build.Version, Host: wiring.Hostname(), User: wiring.Username()}}
-	if places.Stores, err = t.RepositoryOptions(ctx); err != nil {
-		return err
-	}
-	repo, err := places.Containing(ctx, f.undo)
+	defer run.client.Close()
+
+	point, err := run.openPast(ctx)
 	if err != nil {
 		return err
 	}
-	at := cmp.Or(f.undo, f.At) // by default without the captured changes, which have the mistake too
-	finder, point, err := t.FindPointIn(ctx, repo, state.Request{At: at, Whole: at == "", Writes: true})
+	defer run.finder.Close()
+
+	plan, err := run.compare(ctx, point)
 	if err != nil {
 		return err
 	}
-	defer finder.Close()
-	r := f.Request
-	r.Cluster, r.Point, r.Ranges = t.Cluster.Name, point, restorekeys.Ranges(f.Prefixes, f.keys)
-	r.Undo, r.Quota, r.Kubernetes = f.undo != "", int64(t.Cluster.Thresholds.Quota), t.Cluster.KubernetesPrefixes()
-	r.Scopes = t.Cluster.Scopes()
-	if at == "" && !f.resets() {
-		if err := r.UseLastValues(ctx, finder, client, f.keys); err != nil {
-			return err
-		}
+	decision := decideWrites(f, plan)
+
+	if err := run.show(ctx, plan, decision); err != nil {
+		return err
 	}
-	if at == "" {
-		noteDefaultStates(t, r)
+	if err := confirmWrites(ctx, t, decision); err != nil {
+		return err
+	}
+	return run.carryOut(ctx, plan, decision)
+}
+
+// A keysRun is one call of restore-keys, with its connections.
+type keysRun struct {
+	target *wiring.Target
+	flags  RestoreKeysFlags
+	client *cluster.Client
+
+	places safetycopy.Places      // where the present keys are saved
+	repo   *repository.Repository // with the past state
+	finder *state.Finder
+}
+
+// openPast opens the stores, and returns the state that the flags name. After a success, the caller closes r.finder.
+func (r *keysRun) openPast(ctx context.Context) (point state.Point, err error) {
+	t := r.target
+	r.places.Take = backup.TakeOptions{Cluster: t.Cluster.Name, Spool: t.Spool(), Command: t.Command(),
+		Version: t.Build.Version, Host: wiring.Hostname(), User: wiring.Username()}
+	r.places.Stores, err = t.RepositoryOptions(ctx)
+	if err != nil {
+		return point, err
 	}
 
-	steps, unseen, err := restorekeys.Plan(ctx, finder, client, r)
+	r.repo, err = r.places.Containing(ctx, r.flags.undo)
 	if err != nil {
+		return point, err
+	}
+
+	wanted := state.Request{At: cmp.Or(r.flags.undo, r.flags.At), Whole: r.flags.chooseSource().isDefault(), Writes: true}
+	r.finder, point, err = t.FindPointIn(ctx, r.repo, wanted)
+	return point, err
+}
+
+// compare returns how the selected keys of the running cluster differ from the past. It writes nothing.
+func (r *keysRun) compare(ctx context.Context, point state.Point) (keysPlan, error) {
+	source, configured := r.flags.chooseSource(), r.target.Cluster
+
+	request := r.flags.Request
+	request.Point, request.Undo = point, source == fromSavedKeys
+	request.Ranges = restorekeys.Ranges(r.flags.Prefixes, r.flags.keys)
+	request.Cluster, request.Quota = configured.Name, int64(configured.Thresholds.Quota)
+	request.Kubernetes, request.Scopes = configured.KubernetesPrefixes(), configured.Scopes()
+
+	if source == fromLastValues {
+		if err := request.UseLastValues(ctx, r.finder, r.client, r.flags.keys); err != nil {
+			return keysPlan{}, err
+		}
+	}
+	if source.isDefault() {
+		noteDefaultStates(r.target, request)
+	}
+
+	steps, mayLackSteps, err := restorekeys.Plan(ctx, r.finder, r.client, request)
+	return keysPlan{request: request, steps: steps, mayLackSteps: mayLackSteps}, err
+}
+
+// show prints the steps. If keys come from the newest backup only by default, it also offers a better state.
+func (r *keysRun) show(ctx context.Context, plan keysPlan, d writeDecision) error {
+	if err := showSteps(r.target.App, plan.steps, d.action); err != nil {
 		return err
 	}
-	writes := slices.DeleteFunc(slices.Clone(steps), func(s restorekeys.Step) bool { return s.Skip != "" })
-	if err := showSteps(t.App, f, steps, len(writes)); err != nil {
-		return err
+
+	usesNewestBackup := r.flags.chooseSource().isDefault() && len(plan.request.Ranges) > 0
+	if usesNewestBackup {
+		correct := func(ref string) advice.Choice { return offerCorrection(r.flags, d, ref) }
+		offerBetterState(ctx, r.target, r.finder, r.repo, plan.request, correct)
 	}
-	if at == "" && len(r.Ranges) > 0 {
-		correct := func(ref string) advice.Choice { return offerCorrection(f, len(writes), ref) }
-		offerBetterState(ctx, t, finder, repo, r, correct)
-	}
-	if err := confirmWrites(ctx, t, f, len(writes)); err != nil {
-		return err
-	}
+	return nil
+}
+
+// carryOut saves and writes the keys if the decision is to write, and prints the result in any case.
+func (r *keysRun) carryOut(ctx context.Context, plan keysPlan, d writeDecision) (err error) {
+	t, request := r.target, plan.request
+
 	var done restorekeys.Outcome
-	if len(writes) > 0 && !f.dryRun {
-		done, err = restorekeys.Apply(ctx, finder, client, places, writes)
+	if d.changesCluster() {
+		done, err = restorekeys.Apply(ctx, r.finder, r.client, r.places, d.writes)
 	}
-	if err != nil && done.Saved != "" {
-		env.PrintNote("to continue, repeat the command%s", r.Repeat(f.At, finder.Now))
+
+	isInterrupted := err != nil && done.Saved != ""
+	if isInterrupted {
+		t.PrintNote("to continue, repeat the command%s", request.Repeat(r.flags.At, r.finder.Now))
 	}
-	doubts := unseen || slices.ContainsFunc(steps, func(s restorekeys.Step) bool { return s.Uncertain })
-	if doubts && !r.Undo {
-		env.PrintNote("the state that was asked for is not known for some keys: %s shows its revision; "+
-			"for the earlier state, give --at %s", spellLog(t), point.Ref())
+	if d.hasDoubts && !request.Undo { // the doubt of an undo is about later changes, and its steps name them
+		t.PrintNote("the state that was asked for is not known for some keys: %s shows its revision; "+
+			"for the earlier state, give --at %s", spellLog(t), request.Point.Ref())
 	}
-	if err == nil && !f.dryRun && (doubts || done.Left > 0) {
+
+	if err == nil && isPartlyDone(r.flags, d, done) {
 		err = cli.CodeError{Code: cli.ExitPartly}
 	}
-	return printOutcome(t, f, r.MainPoint(), steps, done, err)
+	return printOutcome(t, r.flags, request.MainPoint(), plan.steps, done, err)
 }
 
 // printOutcome ends the output with the command that undoes the writes, also after the error err, which it returns.
@@ -203,29 +259,32 @@ func printOutcome(t *wiring.Target, f RestoreKeysFlags, point state.Point, steps
 }
 
 // showSteps shows the steps, unless only a program reads them.
-func showSteps(a *cli.App, f RestoreKeysFlags, steps []restorekeys.Step, writes int) error {
-	switch asks := writes > 0 && !f.dryRun && !f.Yes; {
+func showSteps(a *cli.App, steps []restorekeys.Step, action writeAction) error {
+	switch {
 	case !a.JSON() && a.IsRemedy && !a.IsDetailed(): // the cause has named the deleted keys
 		isCreated := func(s restorekeys.Step) bool { return s.Skip == "" && s.Action() == "create" }
 		return restorekeys.Show(a.Out, slices.DeleteFunc(slices.Clone(steps), isCreated))
 	case !a.JSON():
 		return restorekeys.Show(a.Out, steps)
-	case asks: // stdout gets the same as JSON at the end
+	case action == writeIfConfirmed: // stdout gets the same as JSON at the end
 		return restorekeys.Show(a.Err, steps)
 	}
 	return nil
 }
 
-// confirmWrites asks if keys will be written, and returns an error unless the answer is yes.
-func confirmWrites(ctx context.Context, t *wiring.Target, f RestoreKeysFlags, writes int) error {
-	switch {
-	case writes == 0:
+// confirmWrites announces the decision. If it needs a confirmation, confirmWrites returns an error unless it gets one.
+func confirmWrites(ctx context.Context, t *wiring.Target, d writeDecision) error {
+	keys := catalog.Count(len(d.writes), "key")
+
+	switch d.action {
+	case nothingToWrite:
 		t.PrintNote("nothing to write; %s shows when keys were changed, for --at", spellLog(t))
-	case f.dryRun:
-		t.PrintNote("would write %s", catalog.Count(writes, "key"))
-	case !f.Yes:
-		t.PrintNote("This writes %s into the running cluster %s.", catalog.Count(writes, "key"), t.Cluster.Name)
-		if confirmed, err := t.AskName(ctx); err != nil || !confirmed {
+	case showOnly:
+		t.PrintNote("would write %s", keys)
+	case writeIfConfirmed:
+		t.PrintNote("This writes %s into the running cluster %s.", keys, t.Cluster.Name)
+		confirmed, err := t.AskName(ctx)
+		if err != nil || !confirmed {
 			return errors.Join(err, errors.New("not confirmed: nothing was written"))
 		}
 	}

@@ -36,10 +36,10 @@ func spellLog(t *wiring.Target, flags ...advice.Flag) string {
 }
 
 // offerCorrection returns the present call for the state ref, in a form that also works after this call.
-func offerCorrection(f RestoreKeysFlags, writes int, ref string) advice.Choice {
+func offerCorrection(f RestoreKeysFlags, d writeDecision, ref string) advice.Choice {
 	const result = "puts the keys back as they were just before the deletion"
 
-	createsOldValues := writes > 0 && !f.dryRun && !f.resets()
+	createsOldValues := d.changesCluster() && !f.resets()
 	if createsOldValues {
 		return advice.Repeat(advice.At(ref), advice.Switch("--overwrite")).
 			Noting(result + ", and also resets what clients have changed since")
