@@ -216,7 +216,8 @@ func (p *Plan) findOwners(ctx context.Context, s *Step) (references []any, compl
 		note := fmt.Sprintf("without its owner %s/%s, which was deleted", reference.Text("kind"), reference.Text("name"))
 		if owner != nil && !owner.IsTerminating() {
 			references = append(references, map[string]any(reference.Clone().Set(owner.UID(), "uid")))
-		} else if !strings.Contains(s.Note, note) {
+		} else if !slices.Contains(s.notedOwners, reference.Text("uid")) {
+			s.notedOwners = append(s.notedOwners, reference.Text("uid"))
 			s.Note = state.JoinNotes(s.Note, note)
 		}
 	}
@@ -265,7 +266,7 @@ func (p *Plan) finish(ctx context.Context, s *Step) error {
 	if s.hasStatus {
 		sent["status"] = s.status()
 	} else if s.Action != Overwrite && !contains(s.live["status"], s.status()) {
-		s.Note = "it keeps its present status; the old one is shown by " + p.getCommand(s)
+		s.replaceNote("it keeps its present status; the old one is shown by " + p.getCommand(s))
 	}
 	if dropped := findDropped(map[string]any(s.live), sent, ""); s.IsCustom() && dropped != nil { // it stays marked
 		return fmt.Errorf("it is back without %s: give its definition these fields, and copy them from %s; "+

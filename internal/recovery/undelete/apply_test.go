@@ -1,9 +1,13 @@
 package undelete
 
 import (
+	"errors"
 	"fmt"
+	"io"
+	"slices"
 	"testing"
 
+	"github.com/requorum/requorum/internal/history/objects"
 	"github.com/requorum/requorum/internal/k8s/kubeapi"
 )
 
@@ -14,5 +18,66 @@ func TestOwnersOfOthersStay(t *testing.T) {
 	got := fmt.Sprint(addOwners(live, []any{owner("old"), owner("new")}))
 	if got != "[map[controller:true uid:new] map[uid:old]]" {
 		t.Error(got)
+	}
+}
+
+func TestNoWorkloadStartsWithoutItsData(t *testing.T) {
+	for rejected, want := range map[string][]string{
+		"":         {"shop", "password", "firewall", "address", "web"},
+		"shop":     nil,
+		"password": {"shop", "firewall", "address"},
+		"firewall": {"shop", "password", "address"},
+		"address":  {"shop", "password", "firewall", "web"},
+	} {
+		api := &memoryAPI{rejects: map[string]error{rejected: errors.New("rejected")}}
+		p := emptyPlan()
+		p.api = api
+		p.Root.ID = p.addPast(objects.Namespaces, "shop", fields{}).ID
+		p.addPast(objects.Secrets, "password", fields{})
+		p.addPast(policies, "firewall", fields{})
+		p.addPast(objects.Services, "address", fields{})
+		p.addPast("deployments", "web", fields{})
+
+		err := p.Apply(t.Context())
+		if err != nil || !slices.Equal(api.created, want) {
+			t.Errorf("without %q: created %v, want %v; %v", rejected, api.created, want, err)
+		}
+
+		err = p.Report(io.Discard)
+		if errors.Is(err, ErrPartly) != (rejected != "") {
+			t.Errorf("without %q, the result is %v", rejected, err)
+		}
+	}
+}
+
+// With the old uid of its owner, the garbage collector would delete the object again.
+func TestDataGetsItsOwnerAfterwards(t *testing.T) {
+	p := emptyPlan()
+	secret := p.addPast(objects.Secrets, "password", controlledBy("Deployment", "web"))
+	owner := p.addPast("deployments", "web", fields{})
+
+	err := p.Apply(t.Context())
+	owners := secret.live.Owners()
+	if err != nil || len(owners) != 1 || owners[0].Text("uid") != owner.live.UID() || secret.isMarked() {
+		t.Errorf("the Secret is %v; %v", secret.live, err)
+	}
+}
+
+func TestDeletedOwnerIsNotedOnce(t *testing.T) {
+	p := emptyPlan()
+	s := p.addPast(objects.Secrets, "password", controlledBy("Deployment", "deleted"))
+	note := func() string {
+		owners, complete, err := p.findOwners(t.Context(), s)
+		if owners != nil || !complete || err != nil {
+			t.Fatalf("the owners are %v, %t, %v", owners, complete, err)
+		}
+		return s.Note
+	}
+
+	first, repeated := note(), note()
+	s.replaceNote("")
+	renewed := note()
+	if first == "" || repeated != first || renewed != first {
+		t.Errorf("the notes are %q, %q and %q", first, repeated, renewed)
 	}
 }

@@ -46,7 +46,12 @@ type Step struct {
 	hasChanged   bool     // it exists, and --overwrite would put it back
 	diff         string   // what Overwrite changes
 	webhook      *webhook // that has kept it from being written
+	hasLostData  bool     // it is a claim whose volume was deleted with it
+	notedOwners  []string // the uids of the deleted owners that Note names
 }
+
+// replaceNote discards what was noted so far.
+func (s *Step) replaceNote(note string) { s.Note, s.notedOwners = note, nil }
 
 func (s *Step) path() string { return pathOf(s.ID, s.past.Text("apiVersion")) }
 
@@ -265,7 +270,9 @@ const unfinished = "an earlier undelete has created it; it gets its owners, and 
 
 // keep leaves an existing object as it is, and reports what it lacks if it has only taken the name.
 func (p *Plan) keep(s *Step) {
-	if s.Action, s.Note = Exists, ""; s.isMarked() {
+	s.Action = Exists
+	s.replaceNote("")
+	if s.isMarked() {
 		if s.Note, s.isUnfinished = unfinished, true; s.IsCustom() { // finish compares it
 			return
 		}

@@ -111,7 +111,10 @@ func (p *Plan) showStep(w io.Writer, word string, s *Step, note string) {
 	if s.Namespace == p.Root.Namespace || s.Namespace == p.Root.Name {
 		name = s.Ref()
 	}
-	safetext.Linef(w, "  %-7s %s", word, strings.TrimSuffix(name+": "+note, ": "))
+	if note != "" {
+		name += ": " + note
+	}
+	safetext.Linef(w, "  %-7s %s", word, name)
 }
 
 // Report writes what was found since [Plan.Show], and the result. It returns [ErrPartly] if an object has a problem.
@@ -134,7 +137,7 @@ func (p *Plan) Report(w io.Writer) error {
 	if n := p.countChanged(); n > 0 {
 		remark = ", but changes of " + catalog.Count(n, "object") + " stay: see above"
 	}
-	if i := slices.IndexFunc(p.Steps, func(s *Step) bool { return strings.Contains(s.Note, "was DELETED") }); i >= 0 {
+	if i := slices.IndexFunc(p.Steps, func(s *Step) bool { return s.hasLostData }); i >= 0 {
 		remark = ", but without the data of " + p.Steps[i].Ref() + ": see the remarks above"
 	}
 	switch root := p.steps[p.Root.ID]; {

@@ -22,23 +22,32 @@ func (p *Plan) planVolume(ctx context.Context, claim *Step, volume objects.Store
 	} else if err != nil {
 		return fmt.Errorf("ask %s for %s: %w", p.api.Server(), volume.ID, err)
 	}
+
 	past, _ := volume.Decode() // add reports the error
+	p.decideVolume(claim, volume, past, live)
+	return nil
+}
+
+// decideVolume plans how a claim gets its volume back. past and live are the volume as it was and as it is, or nil.
+func (p *Plan) decideVolume(claim *Step, volume objects.Stored, past, live kubeapi.Object) {
 	retains := func(v kubeapi.Object) bool { return v.Text("spec", "persistentVolumeReclaimPolicy") == "Retain" }
 	gone := fmt.Sprintf("the data of %s was DELETED with it", volume.ID)
 	switch holder := live.Part("spec", "claimRef"); {
 	case claim.Action == Exists && claim.live.Text("spec", "volumeName") != volume.Name:
-		if claim.Note = gone; live != nil || retains(past) {
+		if live != nil || retains(past) {
 			claim.Note, claim.Problem = "", fmt.Sprintf("it was created anew, and does not use %s with its data", volume.ID)
+		} else {
+			claim.Note, claim.hasLostData = gone, true
 		}
 	case live == nil && !retains(past) && past.Annotations()["pv.kubernetes.io/provisioned-by"] != nil:
 		claim.fresh.Part("spec").Remove("volumeName")
-		claim.Note = gone + "; it gets a new volume"
+		claim.Note, claim.hasLostData = gone+"; it gets a new volume", true
 	case live == nil:
 		if s := p.add(volume); s.past != nil && s.Action != Skip {
 			s.Action, claim.volume = Create, s
 		}
 		if !retains(past) {
-			claim.Note = gone
+			claim.Note, claim.hasLostData = gone, true
 		}
 	case past != nil && live.UID() != past.UID() && !reflect.DeepEqual(sourceOf(live), sourceOf(past)):
 		claim.Action, claim.Problem = Skip, fmt.Sprintf("%s was created anew, on other storage", volume.ID)
@@ -57,7 +66,6 @@ func (p *Plan) planVolume(ctx context.Context, claim *Step, volume objects.Store
 			s.Action, s.past, s.live, claim.volume = Bind, live, live, s
 		}
 	}
-	return nil
 }
 
 // sourceOf returns the fields of a volume that say where its data is.

@@ -1,0 +1,93 @@
+package undelete
+
+import (
+	"testing"
+
+	"github.com/requorum/requorum/internal/history/objects"
+	"github.com/requorum/requorum/internal/k8s/kubeapi"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// The plan is for the object with the name root.
+func TestPlanChange(t *testing.T) {
+	one, two := fields{"spec.replicas": int64(1)}, fields{"spec.replicas": int64(2)}
+	deletesClaims := func(replicas int64) fields {
+		return fields{"spec.replicas": replicas, "spec.persistentVolumeClaimRetentionPolicy.whenScaled": "Delete"}
+	}
+	applied := fields{"metadata.managedFields": listOf(map[string]any{"operation": "Apply", "manager": "helm"})}
+	same, changed, refused := outcome{Exists, silent}, outcome{Exists, withNote}, outcome{Exists, withProblem}
+	replaced := outcome{Overwrite, silent}
+
+	for _, test := range []struct {
+		dir, name          string
+		past, live         fields
+		plain, overwriting outcome
+	}{
+		{"deployments", "equal", one, one, same, same},
+		{"deployments", "scaled", one, two, changed, replaced},
+		{"deployments", "other-status", fields{}, fields{"status.replicas": int64(2)}, same, same},
+		{"deployments", "other-managers", applied, fields{}, same, outcome{Overwrite, withNote}},
+		{objects.Services, "other-address", fields{"spec.clusterIP": "a"}, fields{"spec.clusterIP": "b"}, same, same},
+
+		// An overwrite loses no data that it does not save.
+		{objects.Claims, "included", one, two, same, same},
+		{objects.Claims, "root", one, two, same, refused},
+		{objects.Definitions, "included", one, two, changed, refused},
+		{objects.Definitions, "root", one, two, changed, replaced},
+		{"statefulsets", "would-shrink", deletesClaims(1), deletesClaims(2), changed, refused},
+		{"statefulsets", "would-grow", deletesClaims(2), deletesClaims(1), changed, replaced},
+		{"statefulsets", "retains-claims", one, two, changed, replaced},
+	} {
+		for overwrite, want := range map[bool]outcome{false: test.plain, true: test.overwriting} {
+			p := emptyPlan()
+			s := p.addPast(test.dir, test.name, test.past)
+			s.Action, s.live = Exists, test.live.build(test.name)
+			p.Root.ID = objects.ID{Dir: test.dir, Namespace: s.Namespace, Name: "root"}
+			p.options.Overwrite = overwrite
+
+			err := p.planChange(s)
+			if got := outcomeOf(s); err != nil || got != want {
+				t.Errorf("%s, overwrite %t: %v, %v; want %v", s.ID, overwrite, got, err, want)
+			}
+
+			isOffered, hasDiff := p.Offer() != nil, s.diff != ""
+			if isOffered != (want == changed) || hasDiff != (want == replaced) {
+				t.Errorf("%s, overwrite %t: the offer is %v, and the diff %q", s.ID, overwrite, p.Offer(), s.diff)
+			}
+		}
+	}
+}
+
+// What an overwrite has saved lacks the owners, so an undo cannot create an object from it.
+func TestUndoCreatesNothing(t *testing.T) {
+	p := emptyPlan()
+	p.Manifest = &catalog.Manifest{Partial: true}
+	s := p.addPast(objects.Secrets, "deleted", fields{})
+
+	err := p.planChange(s)
+	if got := outcomeOf(s); err != nil || got != (outcome{Skip, withProblem}) {
+		t.Errorf("%v, %v", got, err)
+	}
+}
+
+func TestOnlyWhatWasSavedIsOverwritten(t *testing.T) {
+	for name, test := range map[string]struct {
+		now  fields
+		want string
+	}{
+		"as in the plan": {fields{"data.a": "saved"}, "past"},
+		"changed since":  {fields{"data.a": "later"}, "later"},
+		"created anew":   {fields{"data.a": "saved", "metadata.uid": "new"}, "saved"},
+	} {
+		p := emptyPlan()
+		s := p.addPast(objects.ConfigMaps, "settings", fields{"data.a": "past"})
+		s.Action, s.live = Overwrite, fields{"data.a": "saved"}.build(s.Name)
+		stored := test.now.build(s.Name)
+		p.api = &memoryAPI{objects: map[string]kubeapi.Object{s.path(): stored}}
+
+		err := p.write(t.Context(), s)
+		if got := stored.Text("data", "a"); got != test.want || (err == nil) != (got == "past") {
+			t.Errorf("%s: the value is %s, want %s; %v", name, got, test.want, err)
+		}
+	}
+}
