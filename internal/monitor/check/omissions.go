@@ -3,6 +3,7 @@ package check
 import (
 	"strings"
 
+	"github.com/requorum/requorum/internal/text/released"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -15,32 +16,28 @@ type omission struct {
 // An omissionKind determines which later work makes up for an omission.
 type omissionKind string
 
-// The values of [restore.Report].PartlyKinds.
+// Values of [restore.Report].PartlyKinds. Only an acknowledgement ends an omission of another kind.
 const (
-	otherOmission  omissionKind = "other"    // only an acknowledgement ends it
 	membersLeftOut omissionKind = "left_out" // those of Report.Without
 	noFirstBackup  omissionKind = "no_first_backup"
 	leftDown       omissionKind = "down" // only a serving cluster has a later backup
 )
 
-// readOmissions decodes [restore.Report].Partly. Records of earlier versions have sentences without kinds, so the
-// beginnings of these sentences are a part of the stored format. The oldest records have only Without.
+// readOmissions decodes [restore.Report].Partly. Records of earlier versions have sentences without kinds, and the
+// oldest records have only Without.
 func readOmissions(report restore.Report) (all []omission) {
-	leftOut := strings.Join(report.Without, ", ") + " left out"
 	if len(report.Partly) == 0 && len(report.Without) > 0 {
-		return []omission{{membersLeftOut, leftOut}}
+		return []omission{{membersLeftOut, strings.Join(report.Without, ", ") + " left out"}}
 	}
+
 	for i, what := range report.Partly {
-		kind := otherOmission
-		switch {
-		case i < len(report.PartlyKinds):
-			kind = omissionKind(report.PartlyKinds[i])
-		case strings.HasPrefix(what, leftOut):
-			kind = membersLeftOut
-		case strings.HasPrefix(what, restore.NoFirstBackup):
-			kind = noFirstBackup
+		var kind string
+		if i < len(report.PartlyKinds) {
+			kind = report.PartlyKinds[i]
+		} else {
+			kind = released.OmissionKind(what, report.Without)
 		}
-		all = append(all, omission{kind, what})
+		all = append(all, omission{omissionKind(kind), what})
 	}
 	return all
 }

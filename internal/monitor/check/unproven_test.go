@@ -115,7 +115,7 @@ func TestLeftOutAndReplaced(t *testing.T) {
 // A restore without a first backup is an open point until there is a later backup.
 func TestFirstBackupLater(t *testing.T) {
 	ended := time.Date(2026, 5, 1, 12, 0, 0, 500, time.UTC)
-	detail, err := json.Marshal(restore.Report{Partly: []string{restore.NoFirstBackup + ": the store is full"}})
+	detail, err := json.Marshal(restore.Report{Partly: []string{"no backup"}, PartlyKinds: []string{"no_first_backup"}})
 	if err != nil {
 		t.Fatal(err)
 	}
