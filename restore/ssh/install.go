@@ -115,7 +115,7 @@ func (h *Host) install(ctx context.Context, client *gossh.Client, p *program, m 
 	case hostrpc.IsLost(err):
 		return &LostError{Host: h.url, Err: fmt.Errorf("%w: %w", hostrpc.ErrCopyBroke, hostrpc.StripLost(err))}
 	case err != nil:
-		return &installError{fmt.Errorf("bring this program to %s on host %s: %w", m.dir, h.url, err)}
+		return &installError{hostrpc.NamedErrorf("bring this program to %s on host %s: %w", m.dir, h.url, err)}
 	}
 	return nil
 }

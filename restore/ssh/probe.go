@@ -99,7 +99,7 @@ func (h *Host) probe(ctx context.Context, client *gossh.Client, p *program) (mac
 		"SIZE", strconv.FormatInt(p.size, 10), "NEED", strconv.FormatInt(p.size>>10+1, 10)).Replace(probeScript)
 	out, err := runCommand(ctx, client, sh(script), nil)
 	if err != nil {
-		return machine{}, fmt.Errorf("inspect host %s: %w", h.url, err)
+		return machine{}, hostrpc.NamedErrorf("inspect host %s: %w", h.url, err)
 	}
 	found := map[string]string{}
 	for line := range strings.Lines(string(out)) {
@@ -119,16 +119,16 @@ func (h *Host) probe(ctx context.Context, client *gossh.Client, p *program) (mac
 	_, complete := found["end"]
 	switch {
 	case !complete:
-		return m, fmt.Errorf("inspect host %s: its shell answered %q: a host needs /bin/sh, id, uname and sha256sum",
+		return m, hostrpc.NamedErrorf("inspect host %s: its shell answered %q: a host needs /bin/sh, id, uname and sha256sum",
 			h.url, hostrpc.Shorten(out))
 	case sudo == "yes" && m.uid != "0" && m.sudo != "ok":
-		return m, fmt.Errorf("host %s: user %s may not become root by sudo without a password and a terminal "+
+		return m, hostrpc.NamedErrorf("host %s: user %s may not become root by sudo without a password and a terminal "+
 			"(%s): log in as root, or allow it there with a line such as %q in /etc/sudoers.d%s, or, if etcd belongs "+
 			"to that user, set ssh.sudo to false", h.url, h.settings.user, m.sudo,
 			h.settings.user+" ALL=(root) NOPASSWD: ALL",
 			sudoersTTYLine(m.sudo, h.settings.user))
 	case m.dir == "" && m.program == "":
-		return m, fmt.Errorf("host %s: none of /var/tmp, /tmp and the home directory of user %s may hold a "+
+		return m, hostrpc.NamedErrorf("host %s: none of /var/tmp, /tmp and the home directory of user %s may hold a "+
 			"program of %d MB: each is missing, full, mounted noexec, or has a requorum-%s of somebody else",
 			h.url, h.settings.user, p.size/1e6+1, m.uid)
 	}

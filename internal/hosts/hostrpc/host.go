@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"strings"
 	"sync"
 	"time"
 
@@ -108,7 +107,15 @@ type Host struct {
 // NewLink returns a link without agents.
 func (h *Host) NewLink(t Transport) *Link { return &Link{Transport: t, host: h} }
 
-// WithName adds the name of the host to an error that does not have it.
+// A namedError names its host in its own words.
+type namedError struct{ error }
+
+func (e namedError) Unwrap() error { return e.error }
+
+// NamedErrorf is like [fmt.Errorf], for a message that names the host. [Host.WithName] does not repeat the name.
+func NamedErrorf(format string, args ...any) error { return namedError{fmt.Errorf(format, args...)} }
+
+// WithName adds the name of the host to an error, unless it is from [NamedErrorf].
 func (h *Host) WithName(err error) error {
 	var lost *LostError
 	if errors.As(err, &lost) {
@@ -117,15 +124,18 @@ func (h *Host) WithName(err error) error {
 		}
 		return lost
 	}
-	if strings.Contains(err.Error(), h.name) {
+	if errors.As(err, new(namedError)) {
 		return err
 	}
-	return fmt.Errorf("host %s: %w", h.name, err)
+	return NamedErrorf("host %s: %w", h.name, err)
 }
 
 // StripLost returns the cause of a LostError, for messages that name the host elsewhere. Other errors are unchanged.
 func StripLost(err error) error {
-	if lost, ok := errors.AsType[*LostError](err); ok && lost.Error() == err.Error() { // only the outermost one
+	// If another error wraps the LostError, its words would be lost, too.
+	lost, isLost := errors.AsType[*LostError](err)
+	isOutermost := isLost && errors.Is(lost.Err, errors.Unwrap(err))
+	if isOutermost {
 		return lost.Err
 	}
 	return err
