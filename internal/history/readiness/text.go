@@ -37,11 +37,19 @@ func joinMembers(all []Finding) (joined []Finding) {
 	return joined
 }
 
+// headline returns the text of a state, in capitals if it is a failure.
+func (s State) headline() string {
+	if s == Failed {
+		return strings.ToUpper(s.Text())
+	}
+	return s.Text()
+}
+
 // Write writes the parts for a person. program calls requorum in the advice; it can be empty.
 func (r *Result) Write(w io.Writer, program string) {
 	last := "" // one obstacle can keep several parts from being tried
 	for _, p := range r.Parts {
-		safetext.Linef(w, "  %-9s %s", p.Subject, strings.Replace(p.State.Text(), string(Failed), "FAILED", 1))
+		safetext.Linef(w, "  %-9s %s", p.Subject, p.State.headline())
 		for _, f := range p.Shown() {
 			if f.State == NotTried && f.String() == last {
 				continue

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
@@ -27,19 +26,32 @@ type drillWriter struct {
 	of *wiring.Target
 }
 
+// describeOutcome returns what a drill has proven, and what it has not.
+func describeOutcome(r drills.Report) string {
+	if !r.Outcome.Restored() {
+		return "FAILED"
+	}
+
+	shortfall := ""
+	hasFailedStep := r.Failure != nil && r.Failure.Step != objectiveStep
+	switch {
+	case r.Outcome == drills.Missed && hasFailedStep:
+		shortfall = ", ONLY PARTLY DONE"
+	case r.Outcome == drills.Missed:
+		shortfall = ", AN OBJECTIVE WAS MISSED"
+	}
+
+	// Good data proves no restore if the hosts or clients would stop it.
+	if r.Readiness.HasFailed() {
+		return "data restored" + shortfall + ", but " + r.Readiness.Verdict()
+	}
+	return "restore proven" + shortfall
+}
+
 // showDrill prints the report of a drill.
 func showDrill(t *wiring.Target, r drills.Report) {
 	w := drillWriter{r, t}
-	verdict := map[drills.Outcome]string{
-		drills.Proven: "restore proven", drills.Missed: "restore proven, AN OBJECTIVE WAS MISSED",
-		drills.Failed: "FAILED",
-	}[r.Outcome]
-	if r.Outcome == drills.Missed && r.Failure != nil && r.Failure.Step != objectiveStep {
-		verdict = "restore proven, ONLY PARTLY DONE"
-	}
-	if ready := r.Readiness; r.Outcome.Restored() && ready.HasFailed() {
-		verdict = strings.Replace(verdict, "restore proven", "data restored", 1) + ", but " + ready.Verdict()
-	}
+	verdict := describeOutcome(r)
 	if asked, _ := state.ParseRef(r.Source.Asked, r.Started.Local()); !asked.Moment.IsZero() {
 		verdict += fmt.Sprintf(", for revision %d, the last known state at %s", r.Source.Revision,
 			summary.Moment(asked.Moment, cli.Now()))
