@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/text/advice"
@@ -24,6 +25,7 @@ type leaderWatcher struct {
 	release func(context.Context) advice.Choice // returns the command that ends a hold
 	now     func() time.Time
 	states  map[string]*leaderState // by the name of the agent
+	kinds   map[string]string       // of the agents, by their names
 }
 
 // leaderState is what is known about the leader of one agent.
@@ -34,8 +36,13 @@ type leaderState struct {
 	problem  string
 }
 
-func newLeaderWatcher(w daemon.Watcher, release func(context.Context) advice.Choice) *leaderWatcher {
-	return &leaderWatcher{Watcher: w, release: release, now: time.Now, states: map[string]*leaderState{}}
+func newLeaderWatcher(w daemon.Watcher, configured []agents.Configured,
+	release func(context.Context) advice.Choice) *leaderWatcher {
+	kinds := map[string]string{}
+	for _, a := range configured {
+		kinds[a.Name] = a.Kind
+	}
+	return &leaderWatcher{Watcher: w, release: release, now: time.Now, states: map[string]*leaderState{}, kinds: kinds}
 }
 
 // Observe implements [daemon.Watcher]. An agent whose state is unknown stays reported, but begins to wait again if it
@@ -85,7 +92,7 @@ func (l *leaderWatcher) problem(ctx context.Context) (p problem.Problem, found b
 	for _, name := range slices.Sorted(maps.Keys(l.states)) {
 		if s := l.states[name]; s.reported && s.held {
 			held = append(held, name)
-		} else if s.reported && strings.HasPrefix(name, "kubernetes ") {
+		} else if s.reported && l.kinds[name] == "kubernetes" {
 			what = append(what, name+": "+s.problem)
 		} else if s.reported {
 			lost = append(lost, name)

@@ -99,7 +99,7 @@ func (c clusterWork) watch() (daemon.Watcher, func(), error) {
 			c.Observed(o)
 		}}
 	if len(c.Config.Agents) > 0 {
-		w = newLeaderWatcher(w, func(ctx context.Context) advice.Choice {
+		w = newLeaderWatcher(w, configured, func(ctx context.Context) advice.Choice {
 			return check.AdviseRelease(ctx, c.Repository, name)
 		})
 	}
