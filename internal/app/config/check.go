@@ -46,6 +46,13 @@ func (k *checker) Add(key, what, advice string) {
 	k.problems = append(k.problems, p)
 }
 
+// AddLack implements [setting.LackFindings].
+func (k *checker) AddLack(key, what, lacking string) {
+	p := k.At(key)
+	p.What, p.Advice, p.lacking = what, setting.AdviseAdding(lacking), lacking
+	k.problems = append(k.problems, p)
+}
+
 // Warn implements [setting.Findings].
 func (k *checker) Warn(key, what, advice string) {
 	p := k.At(key)

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/requorum/requorum/internal/text/setting"
 )
 
 // Flags describe a cluster and its stores on the command line, without a configuration file. Relative paths begin at
@@ -194,8 +196,8 @@ func (f Flags) spoolDir() string {
 func nameFlags(problems Problems, cluster string) {
 	for i, p := range problems {
 		for _, f := range flagNames {
-			if p.Advice == "add "+strings.TrimPrefix(f.key, ".") {
-				problems[i].Advice = "add " + f.flag
+			if f.key == "."+p.lacking {
+				problems[i].Advice = setting.AdviseAdding(f.flag)
 			}
 		}
 		key := strings.TrimPrefix(p.Key, "clusters."+cluster)

@@ -222,8 +222,14 @@ func FromManifest(raw json.RawMessage) (file []byte, missing []string, err error
 
 // recovery builds the recovered file, and collects which secrets, files and variables it needs.
 type recovery struct {
-	missing, files, variables, commands, addresses, stored []string
+	missing, commands, addresses, stored []string
+	files, variables                     []dependency
 }
+
+// A dependency is something outside of the configuration, such as a file, with the key that names it.
+type dependency struct{ name, key string }
+
+func (d dependency) String() string { return d.name + " (" + d.key + ")" }
 
 func (w *recovery) node(v any, t reflect.Type, key string) *yaml.Node {
 	for t != nil && t.Kind() == reflect.Pointer {
@@ -257,15 +263,16 @@ func (w *recovery) node(v any, t reflect.Type, key string) *yaml.Node {
 		}
 	case string:
 		n.SetString(v)
-		switch item := v + " (" + key + ")"; {
+		item := dependency{v, key}
+		switch {
 		case t == reflect.TypeFor[File]():
 			w.files = append(w.files, item)
 		case filesKey.MatchString(key):
 			w.stored = append(w.stored, v)
 		case commandKey.MatchString(key):
-			w.commands = append(w.commands, item)
+			w.commands = append(w.commands, item.String())
 		case strings.Contains(v, "://") || addressKey.MatchString(key):
-			w.addresses = append(w.addresses, item)
+			w.addresses = append(w.addresses, item.String())
 		}
 		for rest := v; ; {
 			_, after, ok := strings.Cut(strings.ReplaceAll(rest, "$$", ""), "${")
@@ -273,7 +280,7 @@ func (w *recovery) node(v any, t reflect.Type, key string) *yaml.Node {
 				break
 			}
 			name, tail, _ := strings.Cut(after, "}")
-			w.variables = append(w.variables, name+" ("+key+")")
+			w.variables = append(w.variables, dependency{name, key})
 			rest = tail
 		}
 	case json.Number:
@@ -354,26 +361,27 @@ func (w *recovery) head() string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// shortenList shortens a list of "NAME (KEY)". A name with more than three keys gets only one line.
-func shortenList(items []string) []string {
-	wanted := map[string][]string{}
+// shortenList returns a line for each dependency. A name with more than three keys gets only one line.
+func shortenList(items []dependency) (lines []string) {
+	keysByName := map[string][]string{}
 	var names []string
 	for _, item := range items {
-		name, _, _ := strings.Cut(item, " (")
-		if wanted[name] == nil {
-			names = append(names, name)
+		if keysByName[item.name] == nil {
+			names = append(names, item.name)
 		}
-		wanted[name] = append(wanted[name], item)
+		keysByName[item.name] = append(keysByName[item.name], item.key)
 	}
-	var all []string
+
 	for _, name := range names {
-		by := wanted[name]
-		if len(by) > 3 {
-			by = []string{fmt.Sprintf("%s and %d more)", strings.TrimSuffix(by[0], ")"), len(by)-1)}
+		keys := keysByName[name]
+		if len(keys) > 3 {
+			keys = []string{fmt.Sprintf("%s and %d more", keys[0], len(keys)-1)}
 		}
-		all = append(all, by...)
+		for _, key := range keys {
+			lines = append(lines, dependency{name, key}.String())
+		}
 	}
-	return all
+	return lines
 }
 
 // comment returns a text as a comment of one line. It replaces all characters that could end the line.

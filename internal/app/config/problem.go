@@ -22,6 +22,8 @@ type Problem struct {
 	Advice string `json:"advice,omitempty"`
 	// IsOfOneMember means that a member or its host does not answer, while backups can be taken from another one.
 	IsOfOneMember bool `json:"-"`
+
+	lacking string // the key beside Key that Advice asks to add, or ""
 }
 
 // Error returns "file:line: key: what; advice".

@@ -109,7 +109,7 @@ func (r *reader) wrongType(place, n *yaml.Node, key string, t reflect.Type) {
 
 func article(s string) string {
 	switch {
-	case s == "text", s == "true or false", s == allowed+" or "+refused:
+	case s == textName, s == boolName, s == allowed+" or "+refused:
 		return s
 	case strings.ContainsRune("aeiou", rune(s[0])):
 		return "an " + s

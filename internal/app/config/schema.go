@@ -110,6 +110,12 @@ func isValue(t reflect.Type) bool {
 	return reflect.PointerTo(t).Implements(reflect.TypeFor[setting.Value]())
 }
 
+// Names of types that take no article.
+const (
+	textName = "text"
+	boolName = "true or false"
+)
+
 // typeName returns the name of a type in messages and in the reference.
 func typeName(t reflect.Type) string {
 	if isValue(t) {
@@ -128,9 +134,9 @@ func typeName(t reflect.Type) string {
 	case reflect.Int:
 		return "number"
 	case reflect.Bool:
-		return "true or false"
+		return boolName
 	}
-	return "text"
+	return textName
 }
 
 func plural(name string) string {

@@ -23,6 +23,15 @@ type Findings interface {
 	Warn(key, what, advice string)
 }
 
+// LackFindings are [Findings] that need to know which key is to be added, such as to name its flag instead.
+type LackFindings interface {
+	// AddLack reports that the value at key is wrong without the key lacking, which belongs into the same mapping.
+	AddLack(key, what, lacking string)
+}
+
+// AdviseAdding returns the advice to add a key or a flag.
+func AdviseAdding(name string) string { return "add " + name }
+
 // Section is one mapping of the file, to check its values against each other. Keys are those of the mapping, and ""
 // is the mapping itself. Values that were reported are empty.
 type Section struct {
@@ -51,6 +60,15 @@ func (s Section) Wrong(key string) bool { return s.found.Wrong(s.whole(key)) }
 
 // Add is [Findings.Add].
 func (s Section) Add(key, what, advice string) { s.found.Add(s.whole(key), what, advice) }
+
+// addLack is [LackFindings.AddLack], for any findings.
+func (s Section) addLack(key, what, lacking string) {
+	if found, ok := s.found.(LackFindings); ok {
+		found.AddLack(s.whole(key), what, lacking)
+		return
+	}
+	s.Add(key, what, AdviseAdding(lacking))
+}
 
 // Warn is [Findings.Warn].
 func (s Section) Warn(key, what, advice string) { s.found.Warn(s.whole(key), what, advice) }
@@ -146,11 +164,11 @@ func (s Section) Access(what string, urls []URL, c Access) {
 	}
 	s.OneSecret("password", c.PasswordFile)
 	if s.Written("username") && !s.Written("password") && !s.Written("password_file") {
-		s.Add("username", "there is a username and no password", "add password_file")
+		s.addLack("username", "there is a username and no password", "password_file")
 	}
 	for _, key := range []string{"password", "password_file"} {
 		if s.Written(key) && !s.Written("username") {
-			s.Add(key, "there is a password and no username", "add username")
+			s.addLack(key, "there is a password and no username", "username")
 		}
 	}
 }
