@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/restore"
 )
@@ -125,7 +126,7 @@ func (h *Host) exchange(ctx context.Context, p *memberDirs) error {
 	if err != nil {
 		return err
 	}
-	where, detail, err := p.judgePlace(j.Here)
+	where, detail, err := judgePlace(j.Here)
 	if err != nil {
 		return fmt.Errorf("%s: exchange: %w", p.member.Name, err)
 	}
@@ -152,7 +153,7 @@ func (h *Host) exchange(ctx context.Context, p *memberDirs) error {
 		if !j.Here.SwapBegun.IsZero() {
 			return nil
 		}
-		ok, why, err := p.compareStaged(ctx, j.Here)
+		ok, why, err := compareStaged(ctx, j.Here)
 		if err != nil {
 			return fmt.Errorf("%s: inspect the staged data: %w", p.member.Name, err)
 		}
@@ -175,7 +176,7 @@ func (h *Host) revert(ctx context.Context, p *memberDirs) error {
 	if err != nil {
 		return err
 	}
-	where, detail, err := p.judgePlace(j.Here)
+	where, detail, err := judgePlace(j.Here)
 	if err != nil {
 		return fmt.Errorf("%s: revert: %w", p.member.Name, err)
 	}
@@ -262,7 +263,7 @@ func (p *memberDirs) swapUnits(ctx context.Context, j *restore.Journal, move, ba
 	var intruders []restore.Process
 	for _, unit := range j.Here.Units {
 		for _, away := range []string{unit.Staged, unit.Before} {
-			found, err := findOpeners(away)
+			found, err := procs.FindOpeners(away)
 			if err != nil {
 				return fmt.Errorf("%s: look for processes: %w", p.member.Name, err)
 			}
@@ -324,7 +325,7 @@ func (h *Host) prepareStart(ctx context.Context, p *memberDirs) error {
 	if err != nil {
 		return err
 	}
-	where, detail, err := p.judgePlace(j.Here)
+	where, detail, err := judgePlace(j.Here)
 	if err != nil {
 		return fmt.Errorf("%s: start: %w", p.member.Name, err)
 	}
@@ -372,7 +373,7 @@ func (p *memberDirs) prune(req restore.ApplyRequest) error {
 		return fmt.Errorf("%s: prune: run %s has not ended here", p.member.Name, req.Run)
 	}
 	for _, u := range p.units() {
-		if used, err := findOpeners(u.Before); err != nil {
+		if used, err := procs.FindOpeners(u.Before); err != nil {
 			return err
 		} else if len(used) > 0 {
 			return p.hostError(restore.HostRunning, "", "prune: %s", placeUse{processes: used})

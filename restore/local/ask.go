@@ -16,6 +16,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -62,7 +63,7 @@ func (p *memberDirs) askQuorum(ctx context.Context, use placeUse) *restore.HostA
 
 // askAtEach asks at all URLs of one etcd together, so that a silent etcd is waited for once. It returns the answer
 // of the first URL that is conclusive, or else that of the last, or nil without URLs.
-func askAtEach(ctx context.Context, urls []string, user account, pairs []restore.KeyPair) *restore.HostAnswer {
+func askAtEach(ctx context.Context, urls []string, user procs.Account, pairs []restore.KeyPair) *restore.HostAnswer {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ctx, stop := context.WithCancel(ctx)
@@ -93,7 +94,8 @@ func askAt(ctx context.Context, u string, configs []*tls.Config) (answer *restor
 }
 
 // findListeners is [isolatedService.listeners] for every kind of service. Unknown settings are empty.
-func (p *memberDirs) findListeners(ctx context.Context, running []restore.Process) (*restore.Flags, account, error) {
+func (p *memberDirs) findListeners(ctx context.Context,
+	running []restore.Process) (*restore.Flags, procs.Account, error) {
 	if s, ok := p.service().(isolatedService); ok {
 		return s.listeners(ctx, running)
 	}
@@ -127,7 +129,7 @@ func insecureTLS() *tls.Config {
 }
 
 // clientConfigs returns the ways to connect to a URL: with each certificate of etcd, and without one.
-func clientConfigs(u string, user account, pairs []restore.KeyPair) (configs []*tls.Config) {
+func clientConfigs(u string, user procs.Account, pairs []restore.KeyPair) (configs []*tls.Config) {
 	if !strings.HasPrefix(u, "https:") {
 		return []*tls.Config{nil}
 	}
@@ -142,9 +144,9 @@ func clientConfigs(u string, user account, pairs []restore.KeyPair) (configs []*
 }
 
 // loadKeyPair reads a certificate and its key with the rights of an account.
-func loadKeyPair(user account, pair restore.KeyPair) (tls.Certificate, error) {
-	cert, certErr := user.readFile(pair.Cert)
-	key, keyErr := user.readFile(pair.Key)
+func loadKeyPair(user procs.Account, pair restore.KeyPair) (tls.Certificate, error) {
+	cert, certErr := user.ReadFile(pair.Cert)
+	key, keyErr := user.ReadFile(pair.Key)
 	if err := errors.Join(certErr, keyErr); err != nil {
 		return tls.Certificate{}, err
 	}

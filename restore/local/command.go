@@ -1,7 +1,6 @@
 package local
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/requorum/requorum/internal/sys/shell"
@@ -19,18 +17,18 @@ import (
 // runShell runs one of the service's commands and returns its exit code and the end of its output. A command that does
 // not end in time is an error, as is a command that cannot be run. Errors are stored unencrypted, so they lack the text
 // of the command.
-func (p *memberDirs) runShell(ctx context.Context, verb, text string) (code int, output string, err error) {
-	timeout := p.timeout()
-	log, remove, err := p.openLog(verb)
+func (c commands) runShell(ctx context.Context, verb, text string) (code int, output string, err error) {
+	timeout := c.timeout()
+	log, remove, err := c.openLog(verb)
 	if err != nil {
-		return 0, "", fmt.Errorf("%s: %s: %w", p.member.Name, verb, err)
+		return 0, "", fmt.Errorf("%s: %s: %w", c.member.Name, verb, err)
 	}
 	defer remove()
 	defer log.Close()
 
 	bounded, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it did not end within %s", timeout))
 	defer cancel()
-	env := []string{"REQUORUM_MEMBER=" + p.member.Name, "REQUORUM_DATA_DIR=" + p.member.DataDir}
+	env := []string{"REQUORUM_MEMBER=" + c.member.Name, "REQUORUM_DATA_DIR=" + c.member.DataDir}
 	err = shell.Run(bounded, text, env, log)
 	if cut := context.Cause(bounded); err != nil && cut != nil {
 		advice := "see whether it works by hand"
@@ -40,7 +38,7 @@ func (p *memberDirs) runShell(ctx context.Context, verb, text string) (code int,
 		case verb == "start":
 			advice = "it must return and leave etcd running in the background"
 		}
-		return 0, "", p.hostError(restore.HostCommand, advice, "the %s command: %v%s", verb, cut, tail(log))
+		return 0, "", c.hostError(restore.HostCommand, advice, "the %s command: %v%s", verb, cut, tail(log))
 	}
 	var exit *exec.ExitError
 	switch {
@@ -49,51 +47,26 @@ func (p *memberDirs) runShell(ctx context.Context, verb, text string) (code int,
 	case errors.As(err, &exit) && exit.Exited() && exit.ExitCode() != 126 && exit.ExitCode() != 127:
 		return exit.ExitCode(), tail(log), nil
 	default: // killed, not found or not executable
-		return 0, "", p.hostError(restore.HostCommand, "see whether it works by hand", "the %s command: %v%s", verb,
+		return 0, "", c.hostError(restore.HostCommand, "see whether it works by hand", "the %s command: %v%s", verb,
 			err, tail(log))
 	}
 }
 
 // mustRunShell runs a command that must succeed.
-func (p *memberDirs) mustRunShell(ctx context.Context, verb, text string) error {
-	code, output, err := p.runShell(ctx, verb, text)
+func (c commands) mustRunShell(ctx context.Context, verb, text string) error {
+	code, output, err := c.runShell(ctx, verb, text)
 	if err != nil {
 		return err
 	}
 	if code != 0 {
-		return p.exitError(verb, code, output)
+		return c.exitError(verb, code, output)
 	}
 	return nil
 }
 
-func (p *memberDirs) exitError(verb string, code int, output string) error {
-	return p.hostError(restore.HostCommand, "see whether it works by hand", "the %s command ended with code %d%s",
+func (c commands) exitError(verb string, code int, output string) error {
+	return c.hostError(restore.HostCommand, "see whether it works by hand", "the %s command ended with code %d%s",
 		verb, code, output)
-}
-
-// runProgram runs a program of the system, such as systemctl, and returns its standard output. It returns an error if
-// the program cannot be run, does not end in time, or fails; the error contains its standard error.
-func (p *memberDirs) runProgram(ctx context.Context, timeout time.Duration, program string, args ...string) (string,
-	error) {
-	call := strings.Join(append([]string{program}, args...), " ")
-	bounded, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it did not end within %s", timeout))
-	defer cancel()
-	cmd := exec.CommandContext(bounded, program, args...)
-	cmd.Env = append(os.Environ(), "LC_ALL=C", "SYSTEMD_COLORS=0", "SYSTEMD_PAGER=")
-	cmd.Dir, cmd.WaitDelay = "/", time.Second
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a hangup must not end it
-	var stdout, stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	err := cmd.Run()
-	if err == nil {
-		return stdout.String(), nil
-	}
-	if cause := context.Cause(bounded); cause != nil {
-		err = cause
-	} else if text := strings.TrimSpace(stderr.String()); text != "" {
-		err = fmt.Errorf("%w: %s", err, strings.Join(strings.Split(text, "\n"), "; "))
-	}
-	return stdout.String(), p.hostError(restore.HostCommand, "see whether it works by hand", "%s: %v", call, err)
 }
 
 // timeout returns the limit for each command of the service.
@@ -105,12 +78,12 @@ func (p *memberDirs) timeout() time.Duration {
 }
 
 // logPath returns the file with the last output of a command.
-func (p *memberDirs) logPath(verb string) string { return filepath.Join(p.state, verb+".log") }
+func (c commands) logPath(verb string) string { return filepath.Join(c.state, verb+".log") }
 
 // openLog opens the file for a command's output: in the state directory if that exists, for a person to read.
-func (p *memberDirs) openLog(verb string) (f *os.File, remove func(), err error) {
-	if _, err := os.Stat(p.state); err == nil && verb != "status" {
-		f, err := os.OpenFile(p.logPath(verb), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+func (c commands) openLog(verb string) (f *os.File, remove func(), err error) {
+	if _, err := os.Stat(c.state); err == nil && verb != "status" {
+		f, err := os.OpenFile(c.logPath(verb), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 		return f, func() {}, err
 	}
 	if f, err = os.CreateTemp("", "requorum-"+verb+"-*"); err != nil {

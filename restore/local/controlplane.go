@@ -1,58 +1,12 @@
 package local
 
 import (
-	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 
-	"github.com/requorum/requorum/internal/k8s/files"
-	"github.com/requorum/requorum/internal/k8s/kube"
+	"github.com/requorum/requorum/internal/hosts/staticpod"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
 	"github.com/requorum/requorum/restore"
 )
-
-const encryptionFlag = "encryption-provider-config"
-
-// findComponent returns the pod of a program from the first manifest in dirs that runs it, or nil.
-func findComponent(program string, dirs ...string) *pod {
-	for _, dir := range dirs {
-		entries, _ := os.ReadDir(dir) // then it is unknown
-		for _, e := range entries {
-			ext := filepath.Ext(strings.TrimSuffix(e.Name(), heldSuffix))
-			if strings.HasPrefix(e.Name(), ".") || ext != ".yaml" && ext != ".yml" {
-				continue
-			}
-			p, err := readPod(filepath.Join(dir, e.Name()))
-			if err == nil && p.program() == program && len(p.Spec.Containers) > 0 {
-				return &p
-			}
-		}
-	}
-	return nil
-}
-
-// flagValues returns the values of a flag of the first container. p can be nil.
-func (p *pod) flagValues(flag string) []string {
-	if p == nil {
-		return nil
-	}
-	return kube.FlagValues(p.Spec.Containers[0].argv(), flag)
-}
-
-// readFiles returns the files of this machine that a flag names, or nil if one cannot be read.
-func (p *pod) readFiles(flag string) files.Set {
-	set := files.Set{}
-	for _, value := range p.flagValues(flag) {
-		path := p.hostPath(&p.Spec.Containers[0], value)
-		data, err := files.Read(path)
-		if err != nil {
-			return nil
-		}
-		set[path] = data
-	}
-	return set
-}
 
 // manifestDir returns the directory of the static pods on the machine of a service, however that runs etcd.
 func manifestDir(s restore.Service) string {
@@ -65,94 +19,5 @@ func manifestDir(s restore.Service) string {
 // inspectControlPlane returns what the static pods on the member's machine are configured with, also while a run holds
 // their manifests. It returns nil if there is no API server.
 func (p *memberDirs) inspectControlPlane() *kubeadm.Host {
-	return readControlPlane(manifestDir(p.member.Service), p.state)
-}
-
-// readControlPlane returns what the static pods in dirs are configured with, or nil if there is no API server.
-func readControlPlane(dirs ...string) *kubeadm.Host {
-	server := findComponent("kube-apiserver", dirs...)
-	if server == nil {
-		return nil
-	}
-	h := &kubeadm.Host{CA: findComponent("kube-controller-manager", dirs...).readFiles("root-ca-file"),
-		ServiceAccount: server.readFiles("service-account-key-file"), Shared: server.sharedFiles(),
-		EncryptionFiles: server.hostPaths(encryptionFlag), Server: server.describeAPIServer(),
-		IsStacked: findComponent("etcd", dirs...) != nil}
-	if h.Server.Etcd.Servers != nil { // otherwise a script has the flags
-		h.Encryption = server.readFiles(encryptionFlag)
-	}
-	for _, data := range h.Encryption {
-		if (kube.Keys{}).Add(data) != nil {
-			h.Encryption = nil
-		}
-	}
-	return h
-}
-
-// addControlPlane adds what the manifest of an API server beside the server's own shows.
-func (s *Server) addControlPlane() {
-	if !s.Service.Kind().Properties().HasControlPlane {
-		return
-	}
-	if server := findComponent("kube-apiserver", manifestDir(s.Service)); server != nil {
-		s.APIServer = new(server.describeAPIServer())
-	}
-}
-
-func (p *pod) describeAPIServer() kubeadm.APIServer {
-	last := func(values []string) string {
-		if len(values) == 0 {
-			return ""
-		}
-		return values[len(values)-1]
-	}
-	a := kubeadm.APIServer{Files: slices.DeleteFunc(p.sharedFiles(), isAbsent), Prefixes: p.flagValues("etcd-prefix"),
-		Address: last(p.flagValues("advertise-address")),
-		Etcd: kubeadm.EtcdAccess{CA: last(p.hostPaths("etcd-cafile")), Cert: last(p.hostPaths("etcd-certfile")),
-			Key: last(p.hostPaths("etcd-keyfile"))}}
-	for _, list := range p.flagValues("etcd-servers") {
-		a.Etcd.Servers = append(a.Etcd.Servers, strings.Split(list, ",")...)
-	}
-	return a
-}
-
-// hostPaths returns the paths on this machine of the files that a flag names. p can be nil.
-func (p *pod) hostPaths(flag string) (paths []string) {
-	for _, value := range p.flagValues(flag) {
-		if path := p.hostPath(&p.Spec.Containers[0], value); filepath.IsAbs(path) {
-			paths = append(paths, path)
-		}
-	}
-	return paths
-}
-
-// sharedFiles returns the files of an API server that all machines of its control plane share. It includes a named
-// file that this process cannot see, but the key of a CA only if it exists. It includes the CA of etcd only with its
-// key, because new machines could not get certificates from it otherwise. p can be nil.
-func (p *pod) sharedFiles() (all []string) {
-	add := func(path string) {
-		if !slices.Contains(all, path) {
-			all = append(all, path)
-		}
-	}
-	// kubeadm derives the files of each node from the first five. The API server does not start without the others.
-	for _, flag := range []string{"client-ca-file", "requestheader-client-ca-file", "etcd-cafile",
-		"service-account-key-file", "service-account-signing-key-file", encryptionFlag,
-		"admission-control-config-file", "audit-policy-file", "audit-webhook-config-file", "authentication-config",
-		"authorization-config", "oidc-ca-file", "token-auth-file"} {
-		for _, path := range p.hostPaths(flag) {
-			if key := strings.TrimSuffix(path, ".crt") + ".key"; !isAbsent(key) {
-				add(path)
-				add(key)
-			} else if flag != "etcd-cafile" {
-				add(path)
-			}
-		}
-	}
-	return all
-}
-
-func isAbsent(path string) bool {
-	_, err := os.Stat(path)
-	return isMissing(err)
+	return staticpod.ReadControlPlane(manifestDir(p.member.Service), p.state)
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -36,7 +37,7 @@ func findUnit(u restore.Unit) (unitPlaces, error) {
 }
 
 // judgePlace returns the state of all units together. Before an exchange has begun, the present dirs are the old ones.
-func (p *memberDirs) judgePlace(here restore.Here) (restore.Place, string, error) {
+func judgePlace(here restore.Here) (restore.Place, string, error) {
 	if here.SwapBegun.IsZero() {
 		return restore.PlaceOld, "", nil
 	}
@@ -211,7 +212,7 @@ func ctime(info fs.FileInfo) int64 {
 }
 
 // compareStaged reports whether the new directories are as they were staged, wherever they are, and what differs.
-func (p *memberDirs) compareStaged(ctx context.Context, here restore.Here) (bool, string, error) {
+func compareStaged(ctx context.Context, here restore.Here) (bool, string, error) {
 	if here.Staged == nil {
 		return false, "nothing is staged", nil
 	}
@@ -255,7 +256,7 @@ func (p *memberDirs) compareStaged(ctx context.Context, here restore.Here) (bool
 	for _, extra := range now {
 		return false, filepath.Join(roots[extra.Unit], extra.Path) + " is new", nil
 	}
-	if boot := bootID(); boot != here.Staged.Boot && here.Staged.DB != "" {
+	if boot := procs.BootID(); boot != here.Staged.Boot && here.Staged.DB != "" {
 		// The machine went down since: what was durable is to be seen, not believed.
 		sum, _, err := restore.ChecksumOf(ctx, filepath.Join(roots[0], here.Staged.DB))
 		if err != nil {

@@ -123,8 +123,7 @@ func TestExchangeRefusesStrangers(t *testing.T) {
 	}
 	holds(t, u.Live, "stranger")
 
-	p := &memberDirs{}
-	where, _, err := p.judgePlace(restore.Here{Units: []restore.Unit{u}, SwapBegun: time0.Add(1)})
+	where, _, err := judgePlace(restore.Here{Units: []restore.Unit{u}, SwapBegun: time0.Add(1)})
 	if err != nil || where != restore.PlaceUnknown {
 		t.Errorf("the place is %q, %v", where, err)
 	}

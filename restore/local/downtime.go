@@ -2,11 +2,8 @@ package local
 
 import (
 	"os"
-	"strconv"
 	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // stoppedFor returns for how long a stopped member is proven not to have served, or 0.
@@ -35,14 +32,4 @@ func (p *memberDirs) uptime() time.Duration {
 	seconds, _, _ := strings.Cut(string(text), " ")
 	uptime, _ := time.ParseDuration(seconds + "s")
 	return uptime
-}
-
-// since returns the time since a monotonic timestamp of the unit, or 0 if it is unknown.
-func (p properties) since(timestamp string) time.Duration {
-	var now unix.Timespec
-	micros, err := strconv.ParseInt(p.get(timestamp), 10, 64)
-	if err != nil || micros <= 0 || unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) != nil {
-		return 0
-	}
-	return max(0, time.Duration(now.Nano())-time.Duration(micros)*time.Microsecond)
 }

@@ -1,11 +1,8 @@
 package local
 
 import (
-	"fmt"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 func TestStoppedFor(t *testing.T) {
@@ -25,21 +22,5 @@ func TestStoppedFor(t *testing.T) {
 		if got := stoppedFor(c.inactive, c.uptime, c.lastWrite, now); got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
-	}
-}
-
-func TestInactiveFor(t *testing.T) {
-	var now unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &now); err != nil {
-		t.Fatal(err)
-	}
-	since := func(micros int64) time.Duration {
-		return parseProperties(fmt.Sprintf("Ended=%d\n", micros)).since("Ended")
-	}
-	if got := since(now.Nano()/1000 - 3e6); got < 3*time.Second || got > time.Minute {
-		t.Errorf("a unit that ended 3 s ago is inactive for %s", got)
-	}
-	if got := since(0); got != 0 {
-		t.Errorf("a unit that systemd has not seen end is inactive for %s", got)
 	}
 }

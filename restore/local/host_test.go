@@ -24,6 +24,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/requorum/requorum/internal/etcdtest/need"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -588,7 +589,7 @@ func TestCommands(t *testing.T) {
 	}
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	ctx, cancel := context.WithCancel(t.Context())
-	if err := p.mustRunShell(ctx, "start", "sleep 60 & echo $! > "+pidFile); err != nil {
+	if err := (commands{p}).mustRunShell(ctx, "start", "sleep 60 & echo $! > "+pidFile); err != nil {
 		t.Fatal(err)
 	}
 	cancel()
@@ -600,13 +601,13 @@ func TestCommands(t *testing.T) {
 	if _, err := fmt.Sscan(string(b), &pid); err != nil {
 		t.Fatal(err)
 	}
-	if !isAlive(pid) {
+	if !procs.IsAlive(pid) {
 		t.Error("what the start command left in the background is gone")
 	}
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Error(err)
 	}
-	err = p.mustRunShell(t.Context(), "start", "echo bad flag >&2; exit 4")
+	err = (commands{p}).mustRunShell(t.Context(), "start", "echo bad flag >&2; exit 4")
 	if err == nil || !strings.Contains(err.Error(), "code 4") || !strings.Contains(err.Error(), "bad flag") {
 		t.Errorf("a failing start command: %v", err)
 	}

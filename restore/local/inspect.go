@@ -15,6 +15,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/hosts/launch"
+	"github.com/requorum/requorum/internal/hosts/procs"
+	"github.com/requorum/requorum/internal/hosts/staticpod"
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/mounts"
@@ -28,7 +31,7 @@ func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore
 		return restore.State{File: &f}, err
 	}
 	if req.ControlPlane && req.Member.DataDir == "" {
-		return restore.State{ControlPlane: readControlPlane(manifestDir(req.Member.Service))}, nil
+		return restore.State{ControlPlane: staticpod.ReadControlPlane(manifestDir(req.Member.Service))}, nil
 	}
 	p, err := h.openDirs(req.Member, req.Run)
 	if err == nil {
@@ -113,7 +116,7 @@ func (h *Host) inspect(ctx context.Context, p *memberDirs, req restore.InspectRe
 func (h *Host) inspectRun(ctx context.Context, p *memberDirs, req restore.InspectRequest, s *restore.State) error {
 	here := s.Journal.Here
 	var err error
-	if s.Place, s.Detail, err = p.judgePlace(here); err != nil {
+	if s.Place, s.Detail, err = judgePlace(here); err != nil {
 		return fmt.Errorf("%s: %w", p.member.Name, err)
 	}
 	if here.Staged != nil {
@@ -126,7 +129,7 @@ func (h *Host) inspectRun(ctx context.Context, p *memberDirs, req restore.Inspec
 	}
 	if req.Verify && here.Staged != nil {
 		var why string
-		if s.Intact, why, err = p.compareStaged(ctx, here); err != nil {
+		if s.Intact, why, err = compareStaged(ctx, here); err != nil {
 			return fmt.Errorf("%s: inspect the staged data: %w", p.member.Name, err)
 		}
 		if !s.Intact && s.Detail == "" {
@@ -143,8 +146,8 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 		s.Listed, s.Learners = readMembers(p.dbPath(p.unitDir()))
 	}
 	o := p.service().forecast(ctx)
-	s.Problems = append(s.Problems, o.problems...)
-	s.Problems = append(s.Problems, p.checkOwnerOfData(o.owner)...)
+	s.Problems = append(s.Problems, o.Problems...)
+	s.Problems = append(s.Problems, p.checkOwnerOfData(o.Owner)...)
 	runs, user := p.readProcessFlags(ctx, s.Running)
 	if service := p.member.Service; runs != nil && !s.Active && service.Status != "" &&
 		strings.Contains(service.Stop, service.Status) {
@@ -152,27 +155,27 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 			"it: correct them, or stop etcd by hand", runs.From))
 	}
 	s.Problems = append(s.Problems, p.checkProgram(ctx, o, runs, user)...)
-	var reader account // of the files that s.Flags name
-	switch s.Flags = o.flags; {
-	case runs != nil && o.flags != nil && o.flags.Complete:
-		s.Problems = append(s.Problems, compareFlags(runs, o.flags)...)
+	var reader procs.Account // of the files that s.Flags name
+	switch s.Flags = o.Flags; {
+	case runs != nil && o.Flags != nil && o.Flags.Complete:
+		s.Problems = append(s.Problems, compareFlags(runs, o.Flags)...)
 	case runs != nil:
 		s.Flags, reader = runs, user
 		s.Problems = append(s.Problems, checkConfigFile(user, runs)...)
 	}
 	if s.Flags != nil && s.Flags.File == "" {
-		s.Flags.File = o.findFileWith("ETCD_INITIAL_CLUSTER_STATE", "--initial-cluster-state", "ETCD_NAME", "--name")
+		s.Flags.File = o.FindFileWith("ETCD_INITIAL_CLUSTER_STATE", "--initial-cluster-state", "ETCD_NAME", "--name")
 	}
 	if s.Flags != nil && s.Flags != runs {
-		if s.Version = askVersion(ctx, p.programAccount(o), s.Flags.Program); s.Version != "" {
-			s.Problems = append(s.Problems, o.askFlags(ctx, p.programAccount(o))...)
+		if s.Version = launch.AskVersion(ctx, p.programAccount(o), s.Flags.Program); s.Version != "" {
+			s.Problems = append(s.Problems, o.AskFlags(ctx, p.programAccount(o))...)
 		}
 	}
 	if runs != nil && s.Version == "" {
-		s.Version = askVersion(ctx, user, runs.Program)
+		s.Version = launch.AskVersion(ctx, user, runs.Program)
 	}
 	if s.Version == "" {
-		s.Version = o.version
+		s.Version = o.Version
 	}
 	s.Problems = slices.Concat(s.Problems, p.checkForeignFiles(s.Flags), p.warnMisplaced(s), p.checkUnusedData(ctx, s))
 	if _, err := os.Lstat(p.wal); isMissing(err) && s.Exists && p.member.WALDir == "" &&
@@ -188,19 +191,19 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 
 // checkOwnerOfData finds a directory or a file in which the user of etcd may not write. The user can be nil. Only the
 // directory that is exchanged is in the way of a restore.
-func (p *memberDirs) checkOwnerOfData(user *owner) []restore.Problem {
+func (p *memberDirs) checkOwnerOfData(user *procs.Owner) []restore.Problem {
 	const wrong = "%s belongs to another user than that of etcd, user %d, who may not write there: it would not start"
-	if dir := p.unitDir(); user.lacksAccess(dir) {
+	if dir := p.unitDir(); user.LacksAccess(dir) {
 		return []restore.Problem{problem(decide.OwnerCheck, wrong+", and the new dir gets the old one's owner: %s", dir,
-			user.uid, user.chown(dir))}
+			user.UID, user.ChownCommand(dir))}
 	}
 	for _, path := range p.etcdFiles() {
-		if user.lacksAccess(path) {
+		if user.LacksAccess(path) {
 			dirs := []string{filepath.Join(p.data, "member")}
 			if p.apart {
 				dirs = append(dirs, p.wal)
 			}
-			found := problem(decide.OwnerCheck, wrong+" on its present data: %s", path, user.uid, user.chown(dirs...))
+			found := problem(decide.OwnerCheck, wrong+" on its present data: %s", path, user.UID, user.ChownCommand(dirs...))
 			found.Warn = true
 			return []restore.Problem{found}
 		}

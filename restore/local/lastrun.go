@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/fatal"
+	"github.com/requorum/requorum/internal/hosts/launch"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -66,15 +68,15 @@ func (p *memberDirs) findLastRun(ctx context.Context) endedRun {
 
 // readLogFiles returns the run that has left its last words in one of etcd's log files, or in some others. It is zero
 // if there are none, or if a later run has written to another of these files.
-func (p *memberDirs) readLogFiles(o startForecast, others ...string) endedRun {
+func (p *memberDirs) readLogFiles(o launch.Forecast, others ...string) endedRun {
 	var runs []endedRun
-	if o.flags != nil {
-		for _, path := range o.flags.LogFiles {
+	if o.Flags != nil {
+		for _, path := range o.Flags.LogFiles {
 			runs = append(runs, readLogFile(p.programAccount(o), path))
 		}
 	}
 	for _, path := range others {
-		runs = append(runs, readLogFile(findKeeper(path), path))
+		runs = append(runs, readLogFile(procs.FindKeeper(path), path))
 	}
 	slices.SortFunc(runs, func(a, b endedRun) int { return b.ended.Compare(a.ended) })
 	for _, run := range runs {
@@ -86,8 +88,8 @@ func (p *memberDirs) readLogFiles(o startForecast, others ...string) endedRun {
 }
 
 // readLogFile returns the end of a log as a run, which is zero if the account cannot read the file.
-func readLogFile(reader account, path string) endedRun {
-	f, err := reader.open(path)
+func readLogFile(reader procs.Account, path string) endedRun {
+	f, err := reader.Open(path)
 	if err != nil {
 		return endedRun{}
 	}

@@ -28,6 +28,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/hosts/docker"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/internal/sys/mounts"
 	"github.com/requorum/requorum/restore"
@@ -66,7 +67,7 @@ func Among(cluster []restore.Member) *Host {
 
 // Owner returns the calling process as the owner of locks.
 func Owner(token string) restore.Owner {
-	o := restore.Owner{Token: token, PID: os.Getpid(), Boot: bootID(), Start: startTime(os.Getpid())}
+	o := restore.Owner{Token: token, PID: os.Getpid(), Boot: procs.BootID(), Start: procs.StartTime(os.Getpid())}
 	o.Host, _ = os.Hostname()
 	if u, err := user.Current(); err == nil {
 		o.User = u.Username

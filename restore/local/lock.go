@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/restore"
 )
@@ -69,13 +70,13 @@ func isDead(l *restore.Lock) bool {
 	if err != nil || l.Host != host {
 		return false
 	}
-	if boot := bootID(); boot != "" && l.Boot != "" && boot != l.Boot {
+	if boot := procs.BootID(); boot != "" && l.Boot != "" && boot != l.Boot {
 		return true
 	}
-	if !isAlive(l.PID) {
+	if !procs.IsAlive(l.PID) {
 		return true
 	}
-	start := startTime(l.PID)
+	start := procs.StartTime(l.PID)
 	return l.Start != "" && start != "" && start != l.Start
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/hosts/docker"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/internal/hosts/servicekind"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/mounts"
@@ -53,9 +54,11 @@ func newMemberDirs(m restore.Member, run string) (*memberDirs, error) {
 			p.state = filepath.Join(p.data, podState)
 		}
 	}
-	if info, err := os.Lstat(p.state); err == nil && os.Geteuid() == 0 && (ownerOfFile(info).uid != 0 || !info.IsDir()) {
+	info, err := os.Lstat(p.state)
+	isDirOfRoot := err == nil && info.IsDir() && procs.OwnerOfFile(info).UID == 0
+	if err == nil && os.Geteuid() == 0 && !isDirOfRoot {
 		return nil, fmt.Errorf("%s: %s is no directory of root, so user %d decides what a restore finds there: run "+
-			"requorum as this user, or remove it if no restore is unfinished", m.Name, p.state, ownerOfFile(info).uid)
+			"requorum as this user, or remove it if no restore is unfinished", m.Name, p.state, procs.OwnerOfFile(info).UID)
 	}
 	p.wal = filepath.Join(p.data, "member", "wal")
 	if m.WALDir != "" {

@@ -1,29 +1,27 @@
 package local
 
 import (
-	"cmp"
+	"errors"
+	"io/fs"
 	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/internal/hosts/launch"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/restore"
 )
 
 // defaultPeerURL is what etcd advertises without a flag.
 const defaultPeerURL = "http://localhost:2380"
 
-// walDirOf returns the directory of the raft log, by etcd's two settings.
-func walDirOf(dataDir, walDir string) string {
-	return filepath.Clean(cmp.Or(walDir, filepath.Join(dataDir, "member", "wal")))
-}
-
 // compareFlags returns the differences between the running etcd and the one that would be started: the restore builds
 // the data dir for the latter.
 func compareFlags(runs, would *restore.Flags) (found []restore.Problem) {
 	for _, f := range []struct{ what, runs, would string }{
 		{"name", runs.Name, would.Name}, {"data dir", runs.DataDir, would.DataDir},
-		{"WAL dir", walDirOf(would.DataDir, runs.WALDir), walDirOf(would.DataDir, would.WALDir)},
+		{"WAL dir", launch.WALDirOf(would.DataDir, runs.WALDir), launch.WALDirOf(would.DataDir, would.WALDir)},
 	} {
 		if f.runs != f.would && f.runs != "" && f.would != "" && runs.Complete {
 			found = append(found, problem("flags", "%s has %s %s, but %s would start it with %s: see which is right, "+
@@ -50,7 +48,7 @@ func (p *memberDirs) compareWithMember(f *restore.Flags, ports []restore.Port) (
 	if dir := filepath.Clean(f.DataDir); f.DataDir != "" && dir != filepath.Clean(m.DataDir) && dir != p.data {
 		differ("data dir", m.DataDir, f.DataDir)
 	}
-	have, want := walDirOf(m.DataDir, f.WALDir), walDirOf(m.DataDir, m.WALDir)
+	have, want := launch.WALDirOf(m.DataDir, f.WALDir), launch.WALDirOf(m.DataDir, m.WALDir)
 	if (f.WALDir != "" || f.Complete) && have != want {
 		differ("wal dir", want, have)
 	}
@@ -85,4 +83,16 @@ func samePort(a, b string) bool {
 	ua, err := url.Parse(a)
 	ub, errb := url.Parse(b)
 	return err == nil && errb == nil && ua.Port() == ub.Port() && ua.Scheme == ub.Scheme
+}
+
+// checkConfigFile finds that the config file of a running etcd is gone, so that it could not be started again.
+func checkConfigFile(as procs.Account, runs *restore.Flags) []restore.Problem {
+	if !filepath.IsAbs(runs.File) {
+		return nil
+	}
+	if _, err := as.ReadFile(filepath.Join(as.Root, runs.File)); !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return []restore.Problem{problem("flags", "the config file %s of the running etcd is gone, so it would not start "+
+		"again: put it back; if its start no longer needs that file, restart etcd", runs.File)}
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/hosts/launch"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -23,11 +25,13 @@ func (p *memberDirs) findOtherDir(ctx context.Context, u placeUse) string {
 		return ""
 	}
 	for _, port := range u.ports {
-		proc, ok := readProcess(port.PID, func(proc process) bool { return p.isUserOf(ctx, proc) && ownsNamedDirs(proc) })
+		proc, ok := procs.Read(port.PID, func(proc procs.Process) bool {
+			return p.isUserOf(ctx, proc) && launch.OwnsNamedDirs(proc)
+		})
 		if !ok {
 			continue
 		}
-		flags := p.flagsOfProcess(proc)
+		flags := launch.FlagsOfProcess(proc, p.configuredPath)
 		if flags.DataDir == "" || filepath.Clean(flags.DataDir) == filepath.Clean(p.member.DataDir) {
 			continue
 		}
@@ -83,7 +87,7 @@ func (p *memberDirs) findMisplaced() string {
 
 // isOwnData reports whether a data dir is this member's.
 func (p *memberDirs) isOwnData(dir string) bool {
-	return slices.Contains(memberIn(dir, walDirOf(dir, "")).PeerURLs, p.member.PeerURL)
+	return slices.Contains(memberIn(dir, launch.WALDirOf(dir, "")).PeerURLs, p.member.PeerURL)
 }
 
 // memberIn returns whose a data dir is, by the member id in its log and the member list in its database. The result is

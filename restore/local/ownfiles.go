@@ -1,52 +1,17 @@
 package local
 
 import (
-	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/internal/sys/disk"
 )
 
-// etcd's user decides what is in a data dir, and gets what a restore reads there. So a link must not lead to a file
-// that this user may not read.
-
-// openBelow opens a regular file below the directory top. A link that leaves top is followed with the rights of the
-// first directory on the way that is not root's.
-func openBelow(top, path string) (*os.File, error) {
-	rel, err := filepath.Rel(top, path)
-	if err != nil {
-		return nil, err
-	}
-	root, err := os.OpenRoot(top)
-	if err != nil {
-		return nil, err
-	}
-	defer root.Close()
-	f, err := root.OpenFile(rel, openFlags, 0)
-	if err != nil {
-		var keeper account
-		for name := range strings.SplitSeq(rel, string(filepath.Separator)) {
-			if info, err := os.Stat(top); err == nil && keeper.uid == 0 {
-				keeper.owner = ownerOfFile(info)
-			}
-			top = filepath.Join(top, name)
-		}
-		if f, err = keeper.open(path); err != nil {
-			return nil, fmt.Errorf("as user %d: %w", keeper.uid, err)
-		}
-	}
-	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
-		return nil, errors.Join(err, f.Close(), fmt.Errorf("%s is no regular file", path))
-	}
-	return f, nil
-}
-
 // openDB opens the database in a unit of the data dir.
 func (p *memberDirs) openDB(unit string) (*os.File, error) {
-	return openBelow(p.topOf(unit), p.dbPath(unit))
+	return procs.OpenBelow(p.topOf(unit), p.dbPath(unit))
 }
 
 // topOf returns the directory that has the member directory of a unit.
@@ -77,7 +42,7 @@ func (p *memberDirs) checkLog(unit, wal string) error {
 		if !strings.Contains(e.Name(), ".wal") {
 			continue
 		}
-		if f, err := openBelow(top, filepath.Join(wal, e.Name())); err == nil {
+		if f, err := procs.OpenBelow(top, filepath.Join(wal, e.Name())); err == nil {
 			f.Close()
 		} else if !isMissing(err) { // etcd removes old ones
 			return err

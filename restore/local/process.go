@@ -3,13 +3,11 @@ package local
 import (
 	"context"
 	"fmt"
-	"net"
-	"net/url"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
+	"github.com/requorum/requorum/internal/hosts/launch"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -66,7 +64,7 @@ func (p *memberDirs) findProcesses(ctx context.Context, s serviceStatus) (u plac
 	if s.hasOwnPorts {
 		return u, nil
 	}
-	if u.ports, err = listening(ctx, u.processes, p.member.PeerURL, p.member.ClientURL); err != nil {
+	if u.ports, err = procs.Listening(ctx, u.processes, p.member.PeerURL, p.member.ClientURL); err != nil {
 		return u, fmt.Errorf("%s: look who listens on its ports: %w", p.member.Name, err)
 	}
 	isOfOther := func(port restore.Port) bool {
@@ -80,52 +78,25 @@ func (p *memberDirs) findProcesses(ctx context.Context, s serviceStatus) (u plac
 	if u.processes, err = p.processes(); err != nil {
 		return u, fmt.Errorf("%s: look for processes: %w", p.member.Name, err)
 	}
-	u.ports = slices.DeleteFunc(u.ports, func(port restore.Port) bool { return isOfOther(port) && !isAlive(port.PID) })
+	u.ports = slices.DeleteFunc(u.ports, func(port restore.Port) bool {
+		return isOfOther(port) && !procs.IsAlive(port.PID)
+	})
 	return u, nil
 }
 
-// hostPort returns the addresses and the port on which a URL's server listens. No addresses means any.
-func hostPort(ctx context.Context, raw string) (addrs []net.IP, port int, err error) {
-	u, err := url.Parse(raw)
-	if err != nil {
-		return nil, 0, err
+// readProcessFlags returns the settings of the member's running etcd and its account, or nil.
+func (p *memberDirs) readProcessFlags(ctx context.Context, running []restore.Process) (*restore.Flags, procs.Account) {
+	if p.member.ServiceProperties().SharesOnlyVolume { // its processes cannot be seen
+		return nil, procs.Account{}
 	}
-	if port, err = strconv.Atoi(u.Port()); err != nil {
-		return nil, 0, fmt.Errorf("%s has no port", raw)
-	}
-	return ownAddresses(lookUp(ctx, u.Hostname())), port, nil // none: known elsewhere only, or translated
-}
-
-// lookUp returns the addresses of a host, or none if they are unknown.
-func lookUp(ctx context.Context, host string) []net.IP {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	found, _ := net.DefaultResolver.LookupIP(ctx, "ip", host)
-	return found
-}
-
-// ownAddresses returns those of the addresses that this machine has.
-func ownAddresses(all []net.IP) (own []net.IP) {
-	mine, _ := net.InterfaceAddrs()
-	for _, a := range all {
-		if a.IsLoopback() || slices.ContainsFunc(mine, func(m net.Addr) bool {
-			n, ok := m.(*net.IPNet)
-			return ok && n.IP.Equal(a)
-		}) {
-			own = append(own, a)
+	for _, found := range running {
+		proc, ok := procs.Read(found.PID, func(proc procs.Process) bool { return p.isUserOf(ctx, proc) })
+		if !ok {
+			continue
+		}
+		if set := launch.SettingsOf(proc); set["data-dir"]+set["name"]+set["config-file"] != "" {
+			return launch.FlagsOfProcess(proc, p.configuredPath), proc.Account
 		}
 	}
-	return own
-}
-
-func listensOn(listener net.IP, addrs []net.IP) bool {
-	if listener.IsUnspecified() || len(addrs) == 0 {
-		return true
-	}
-	for _, a := range addrs {
-		if a.Equal(listener) {
-			return true
-		}
-	}
-	return false
+	return nil, procs.Account{}
 }

@@ -7,19 +7,22 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/internal/hosts/launch"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/shell"
 	"github.com/requorum/requorum/restore"
 )
 
 // checkProgram finds a start command that names a missing etcd, or another one than runs, as after an upgrade into a
 // new directory. runs is nil if no etcd runs. Only a command that cannot work is in the way of a restore, because a
 // person may want to restore with another version.
-func (p *memberDirs) checkProgram(ctx context.Context, o startForecast, runs *restore.Flags,
-	user account) []restore.Problem {
+func (p *memberDirs) checkProgram(ctx context.Context, o launch.Forecast, runs *restore.Flags,
+	user procs.Account) []restore.Problem {
 	if !p.member.ServiceProperties().IsScripted {
 		return nil
 	}
-	runsHere := runs != nil && user.root == "" // a container has programs of its own
+	runsHere := runs != nil && user.Root == "" // a container has programs of its own
 	edit := "install it, or correct its path in service.start"
 	if runsHere {
 		if _, err := os.Stat(runs.Program); err == nil { // it can be deleted while it runs
@@ -31,16 +34,17 @@ func (p *memberDirs) checkProgram(ctx context.Context, o startForecast, runs *re
 		found.Warn = !isDirect
 		return []restore.Problem{found}
 	}
-	if !runsHere || o.flags == nil || disk.IsSameFile(o.flags.Program, runs.Program) {
+	if !runsHere || o.Flags == nil || disk.IsSameFile(o.Flags.Program, runs.Program) {
 		return nil
 	}
 	// A copy or a wrapper of the program that runs has its version.
-	named, running := askVersion(ctx, p.programAccount(o), o.flags.Program), askVersion(ctx, user, runs.Program)
+	named := launch.AskVersion(ctx, p.programAccount(o), o.Flags.Program)
+	running := launch.AskVersion(ctx, user, runs.Program)
 	if named == "" || running == "" || named == running {
 		return nil
 	}
 	found := problem("program", "etcd %s runs, but the start command names %s, which is etcd %s: %s", running,
-		o.flags.Program, named, edit)
+		o.Flags.Program, named, edit)
 	found.Warn = true
 	return []restore.Problem{found}
 }
@@ -48,11 +52,11 @@ func (p *memberDirs) checkProgram(ctx context.Context, o startForecast, runs *re
 // findMissingProgram returns the absolute path by which a command runs etcd, if there is no such file. isDirect
 // reports that no other program runs before, which could install it or find it elsewhere.
 func findMissingProgram(command string) (path string, isDirect bool) {
-	words, _ := splitWords(command)
+	words, _ := shell.SplitWords(command)
 	isDirect = true
 	isProgram := true // the next word is one
 	for i, w := range words {
-		if isProgram && isEtcd(w) && filepath.IsAbs(w) && !strings.ContainsAny(w, "$`*?[") {
+		if isProgram && procs.IsEtcd(w) && filepath.IsAbs(w) && !strings.ContainsAny(w, "$`*?[") {
 			if _, err := os.Stat(w); isMissing(err) {
 				return w, isDirect
 			}

@@ -2,15 +2,14 @@ package local
 
 import (
 	"context"
-	"fmt"
-	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
+	"github.com/requorum/requorum/internal/hosts/launch"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/internal/hosts/servicekind"
+	"github.com/requorum/requorum/internal/hosts/systemctl"
 	"github.com/requorum/requorum/internal/sys/disk"
-	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -25,7 +24,7 @@ type service interface {
 	apply(ctx context.Context, a restore.Action) error
 
 	// forecast returns how etcd would be started, and what would prevent that. It changes nothing.
-	forecast(ctx context.Context) startForecast
+	forecast(ctx context.Context) launch.Forecast
 }
 
 // killGrace is how long etcd gets to end by itself in a stop with mayKill. It would wait for its clients' streams,
@@ -45,7 +44,7 @@ type dirMaker interface {
 type isolatedService interface {
 	// listeners returns etcd's settings with the URLs at which this machine reaches them, and the user who reads their
 	// files. It returns an error if there is no such URL.
-	listeners(ctx context.Context, running []restore.Process) (*restore.Flags, account, error)
+	listeners(ctx context.Context, running []restore.Process) (*restore.Flags, procs.Account, error)
 }
 
 // serviceStatus is what a service manager reports.
@@ -65,48 +64,6 @@ type serviceStatus struct {
 	hasOwnPorts bool
 }
 
-// startForecast is how etcd would be started.
-type startForecast struct {
-	flags    *restore.Flags // nil if they are unknown
-	args     []string       // of etcd, if all are known
-	words    []string       // of the commands of a unit
-	wrapped  bool           // another program runs first, which may start another etcd
-	version  string         // of etcd, where the service itself names it
-	files    []string       // that may have the arguments; a later one overrides an earlier one
-	problems []restore.Problem
-	owner    *owner // the user of etcd, nil if that is unknown
-}
-
-// owner is a user and a group, by number.
-type owner struct{ uid, gid int }
-
-// chown returns the command that gives directories to the owner.
-func (o *owner) chown(dirs ...string) string {
-	return safetext.Command(append([]string{"chown", "-R", fmt.Sprintf("%d:%d", o.uid, o.gid)}, dirs...)...)
-}
-
-// lacksAccess reports whether a directory or a file exists and the owner may not write in it. The owner can be nil.
-func (o *owner) lacksAccess(path string) bool {
-	if o == nil || o.uid == 0 {
-		return false
-	}
-	info, err := os.Stat(path)
-	if err != nil {
-		return false
-	}
-	st, ok := info.Sys().(*syscall.Stat_t)
-	mode := info.Mode().Perm()
-	return ok && int(st.Uid) != o.uid && (int(st.Gid) != o.gid || mode&0o020 == 0) && mode&0o002 == 0
-}
-
-func (o *startForecast) problem(check, format string, args ...any) {
-	o.problems = append(o.problems, restore.Problem{Check: check, Detail: fmt.Sprintf(format, args...)})
-}
-
-func (o *startForecast) warn(check, format string, args ...any) {
-	o.problems = append(o.problems, restore.Problem{Check: check, Detail: fmt.Sprintf(format, args...), Warn: true})
-}
-
 // service returns the member's service.
 func (p *memberDirs) service() service {
 	if p.child != nil {
@@ -118,7 +75,7 @@ func (p *memberDirs) service() service {
 	case servicekind.StatefulSet:
 		return sharedPod{p, s.Pod}
 	case servicekind.Systemd:
-		return systemd{p, unitName(s.Systemd)}
+		return systemd{p, systemctl.UnitName(s.Systemd)}
 	case servicekind.StaticPod:
 		return staticPod{p, filepath.Clean(s.StaticPod)}
 	case servicekind.Docker:

@@ -3,6 +3,7 @@ package local
 import (
 	"context"
 
+	"github.com/requorum/requorum/internal/hosts/launch"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -35,4 +36,4 @@ func (c child) apply(ctx context.Context, a restore.Action) error {
 	return nil
 }
 
-func (child) forecast(context.Context) startForecast { return startForecast{} }
+func (child) forecast(context.Context) launch.Forecast { return launch.Forecast{} }

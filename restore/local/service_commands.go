@@ -2,15 +2,10 @@ package local
 
 import (
 	"context"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/sys/disk"
-	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/hosts/launch"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -63,68 +58,6 @@ func (c commands) expandStart() string {
 		"$REQUORUM_DATA_DIR", m.DataDir, "${REQUORUM_DATA_DIR}", m.DataDir).Replace(m.Service.Start)
 }
 
-// forcesNewCluster matches the flag or the variable in a text for a shell, outside of comments.
-var forcesNewCluster = regexp.MustCompile(
-	`(?im)^[^#\n]*(-force-new-cluster([^=\w-]|$)|force[-_]new[-_]cluster=['"]?(1|t|true)\b)`)
-
-// forecast reads the settings in the start command. What a shell or another program may change is unknown, but must
-// not mention force-new-cluster.
-func (c commands) forecast(context.Context) startForecast {
-	start := c.expandStart()
-	words, plain := splitWords(start)
-	for i := 1; i < len(words); i++ {
-		if words[i-1] == "." || words[i-1] == "source" {
-			sourced, _ := disk.ReadFile(words[i]) // without it, less is known
-			start, plain = start+"\n"+string(sourced), false
-		}
-	}
-	o := c.readStart(words, plain)
-	if (o.flags == nil || !o.flags.Complete) && forcesNewCluster.MatchString(start) {
-		o.problem("flags", "force-new-cluster is in the start command, or in a file that it reads: the member would "+
-			"leave the others behind at its start; remove it")
-	}
-	return o
-}
-
-// readStart reads the settings of the first etcd in the words of a command. plain reports that a shell changes none.
-func (c commands) readStart(words []string, plain bool) (o startForecast) {
-	for i, w := range words {
-		if !isEtcd(w) {
-			continue
-		}
-		program, err := exec.LookPath(w)
-		if err != nil {
-			continue // a directory, or the name of a unit
-		}
-		var env []string
-		from := settingsOrigin{from: "start command", cwd: "/", program: program, complete: plain, shell: true}
-		for k, before := range words[:i] {
-			switch {
-			case strings.HasPrefix(before, "ETCD_"):
-				env = append(env, before)
-			case k == 1 && words[0] == "cd":
-				from.cwd = filepath.Join("/", before)
-				if _, err := os.Stat(from.cwd); plain && isMissing(err) && !disk.IsInside(from.cwd, c.data) {
-					o.problem("service", "the start command changes to a directory that is gone: %s",
-						safetext.Command("mkdir", "-p", from.cwd))
-				}
-			case !slices.Contains([]string{"cd", "&", "exec", "nohup", "setsid"}, before):
-				from.prepared = true
-			}
-		}
-		if !from.prepared { // another program, such as sudo, may not pass it on
-			env = append(slices.DeleteFunc(os.Environ(), func(e string) bool { return !strings.HasPrefix(e, "ETCD_") }), env...)
-		}
-		args := untilEndOfCommand(words[i+1:])
-		if len(args) == 0 && len(env) == 0 {
-			return startForecast{}
-		}
-		o.addCommand(c.memberDirs, args, env, from)
-		if keeper := findKeeper(c.data); !from.prepared && os.Geteuid() == 0 && !keeper.isPrivileged() {
-			o.warn("service", "the start command would run etcd as root, but %s belongs to user %d, who then cannot use it: "+
-				"run requorum as that user, or start etcd with runuser", c.data, keeper.uid)
-		}
-		return o
-	}
-	return startForecast{}
+func (c commands) forecast(context.Context) launch.Forecast {
+	return launch.OfCommand(c.expandStart(), c.data, c.configuredPath)
 }

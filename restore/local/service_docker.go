@@ -13,6 +13,8 @@ import (
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/hosts/docker"
+	"github.com/requorum/requorum/internal/hosts/launch"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/restore"
 )
@@ -219,12 +221,12 @@ func (d dockerContainer) makeDataDir(ctx context.Context) error {
 	return rename(part, d.data)
 }
 
-func (d dockerContainer) forecast(ctx context.Context) (o startForecast) {
+func (d dockerContainer) forecast(ctx context.Context) (o launch.Forecast) {
 	ctx, cancel := d.bound(ctx)
 	defer cancel()
 	c, place, err := d.inspect(ctx)
 	if errors.Is(err, docker.ErrMissing) {
-		o.problem("service", "container %s does not exist: correct service.docker of member %s, or %s", d.name,
+		o.AddProblem("service", "container %s does not exist: correct service.docker of member %s, or %s", d.name,
 			d.member.Name, createAdvice)
 		return o
 	}
@@ -233,39 +235,39 @@ func (d dockerContainer) forecast(ctx context.Context) (o startForecast) {
 		volumes, err = d.engine.Volumes(ctx, c)
 	}
 	if err != nil {
-		o.problem("service", "%v", err)
+		o.AddProblem("service", "%v", err)
 		return o
 	}
-	o, unreachable := d.readContainer(c, volumes, findEtcdIn(c))
-	switch unused := d.describeUnusedData(ctx, volumes, o.flags); {
+	o, unreachable := launch.OfContainer(c, volumes, launch.FindEtcdIn(c), d.configuredPath)
+	switch unused := d.describeUnusedData(ctx, volumes, o.Flags); {
 	case unused != "":
-		o.problem(decide.UnusedDataCheck, "%s", unused)
+		o.AddProblem(decide.UnusedDataCheck, "%s", unused)
 	case unreachable != nil:
-		o.problem("data dir", "%v", unreachable)
+		o.AddProblem("data dir", "%v", unreachable)
 	case !volumes.Contains(d.data):
-		o.problem("data dir", "%s is in no volume of container %s: correct data_dir, which is a path on the host, or run "+
+		o.AddProblem("data dir", "%s is in no volume of container %s: correct data_dir, which is a path on the host, or run "+
 			"requorum config update. If that directory still has etcd's data, first stop the container and copy the data "+
 			"into its volume, because it can be newer than every backup; docker inspect %[2]s shows the mounts",
 			d.data, d.name)
 	}
 	if _, err := os.Lstat(filepath.Dir(d.data)); isMissing(err) {
-		o.warn("data dir", "%s is missing, and will be created: if its disk is only not mounted, mount it first",
+		o.AddWarning("data dir", "%s is missing, and will be created: if its disk is only not mounted, mount it first",
 			filepath.Dir(d.data))
 	}
 	if err := c.RefuseFleeting(); err != nil {
-		o.problem("service", "%v", err)
+		o.AddProblem("service", "%v", err)
 	}
 	if _, err := os.Lstat(d.guardPath()); err == nil && !d.isInhibited() {
-		o.warn("service", "etcd does not start beside %s, which an unfinished restore has left: a restore removes it",
+		o.AddWarning("service", "etcd does not start beside %s, which an unfinished restore has left: a restore removes it",
 			d.guardPath())
 	}
 	// A script of root may change to the user of the data dir.
 	if uid, gid, ok := d.engine.User(ctx, c); ok && uid != 0 && !place.ShiftsUsers {
-		o.owner = &owner{uid, gid}
+		o.Owner = &procs.Owner{UID: uid, GID: gid}
 	}
-	if o.owner.lacksAccess(d.data) {
-		o.problem(decide.OwnerCheck, "%s belongs to another user than that of container %s, who may not write there: chown "+
-			"%d:%d %[1]s", d.data, d.name, o.owner.uid, o.owner.gid)
+	if o.Owner.LacksAccess(d.data) {
+		o.AddProblem(decide.OwnerCheck, "%s belongs to another user than that of container %s, who may not write "+
+			"there: chown %d:%d %[1]s", d.data, d.name, o.Owner.UID, o.Owner.GID)
 	}
 	return o
 }
@@ -275,7 +277,8 @@ func (p *memberDirs) isInhibited() bool {
 	return by != "" || err != nil
 }
 
-func (d dockerContainer) listeners(ctx context.Context, running []restore.Process) (*restore.Flags, account, error) {
+func (d dockerContainer) listeners(ctx context.Context,
+	running []restore.Process) (*restore.Flags, procs.Account, error) {
 	inside, user := d.readProcessFlags(ctx, running)
 	if inside == nil {
 		inside = &restore.Flags{}

@@ -12,6 +12,8 @@ import (
 	"strconv"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/hosts/launch"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/restore"
 )
@@ -79,18 +81,22 @@ func (p *memberDirs) updateScriptFiles(keepsID bool) error {
 	return writeFile(path, []byte(strconv.FormatUint(id, 16)+"\n"))
 }
 
-func (p sharedPod) forecast(context.Context) (o startForecast) {
+func (p sharedPod) forecast(context.Context) (o launch.Forecast) {
 	program, _ := exec.LookPath("etcd") // this process runs in etcd's image
-	o.flags, _ = p.flagsOf(p.Settings, settingsOrigin{from: "the StatefulSet", program: program, complete: p.Complete,
-		account: p.self()}) // an init container may write the config file, and the certificates
-	o.flags.TLSFiles = slices.DeleteFunc(o.flags.TLSFiles, func(path string) bool {
+	origin := launch.Origin{From: "the StatefulSet", Program: program, Complete: p.Complete, Account: p.self()}
+
+	// An init container may write the config file, and the certificates.
+	o.Flags, _ = launch.FlagsOf(p.Settings, origin, p.configuredPath)
+	o.Flags.TLSFiles = slices.DeleteFunc(o.Flags.TLSFiles, func(path string) bool {
 		_, err := os.Stat(path)
 		return isMissing(err)
 	})
 	return o
 }
 
-func (sharedPod) self() account { return account{owner: owner{os.Geteuid(), os.Getegid()}} }
+func (sharedPod) self() procs.Account {
+	return procs.Account{Owner: procs.Owner{UID: os.Geteuid(), GID: os.Getegid()}}
+}
 
 // processes returns etcd if it runs. Its number is that in its container.
 func (p sharedPod) processes() []restore.Process {
@@ -101,7 +107,7 @@ func (p sharedPod) processes() []restore.Process {
 }
 
 // listeners returns etcd's settings, with the pod's address in all URLs.
-func (p sharedPod) listeners(ctx context.Context, _ []restore.Process) (*restore.Flags, account, error) {
+func (p sharedPod) listeners(ctx context.Context, _ []restore.Process) (*restore.Flags, procs.Account, error) {
 	at := func(urls ...string) (all []string) {
 		for _, raw := range urls {
 			if u, err := url.Parse(raw); err == nil {
@@ -110,7 +116,7 @@ func (p sharedPod) listeners(ctx context.Context, _ []restore.Process) (*restore
 		}
 		return all
 	}
-	f := p.forecast(ctx).flags
+	f := p.forecast(ctx).Flags
 	f.ListenClient, f.ListenPeer, f.MetricsURLs = at(p.member.ClientURL), at(p.member.PeerURL), at(f.MetricsURLs...)
 	return f, p.self(), nil
 }

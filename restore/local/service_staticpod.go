@@ -16,13 +16,16 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/hosts/launch"
+	"github.com/requorum/requorum/internal/hosts/procs"
+	"github.com/requorum/requorum/internal/hosts/staticpod"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/restore"
 )
 
 // staticPod is a pod that the kubelet runs for as long as its manifest is in the directory that it watches.
 //
-// To stop it, the manifest is moved into the state directory, under its own name and heldSuffix, and back to start it.
+// To stop it, the manifest is moved into the state directory, under its own name and HeldSuffix, and back to start it.
 // It is copied, made durable and only then removed, so that at every moment one of the two places has it. The kubelet
 // ignores names that begin with a dot: writeFile's temporary files are never run.
 type staticPod struct {
@@ -31,7 +34,6 @@ type staticPod struct {
 }
 
 const (
-	heldSuffix = ".held"
 	// A held manifest gets this suffix if another manifest was put in its place.
 	replacedSuffix = ".replaced"
 	// podTimeout is how long a pod may take to end: the kubelet checks every 20 s if it gets no notification, and
@@ -46,7 +48,7 @@ const (
 var companions = []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"}
 
 func (s staticPod) heldPath(manifest string) string {
-	return filepath.Join(s.state, filepath.Base(manifest)+heldSuffix)
+	return filepath.Join(s.state, filepath.Base(manifest)+staticpod.HeldSuffix)
 }
 
 // status is active if the manifest is in place and a kubelet runs, which starts the pod sooner or later. Otherwise the
@@ -72,14 +74,14 @@ func (s staticPod) status(ctx context.Context) (serviceStatus, error) {
 }
 
 func kubeletRuns() (bool, error) {
-	found, err := findPrograms(func(argv []string) string {
+	found, err := procs.FindPrograms(func(argv []string) string {
 		if filepath.Base(argv[0]) == "kubelet" {
 			return "is the kubelet"
 		}
 		return ""
 	})
 	return slices.ContainsFunc(found, func(p restore.Process) bool {
-		_, ok := readProcess(p.PID, nil)
+		_, ok := procs.Read(p.PID, nil)
 		return ok
 	}), err
 }
@@ -131,7 +133,7 @@ func (s staticPod) companions() ([]string, error) {
 		if path == s.manifest || strings.HasPrefix(e.Name(), ".") || e.IsDir() {
 			continue
 		}
-		if pod, err := readPod(path); err == nil && (slices.Contains(companions, pod.program()) || s.isCopy(pod)) {
+		if pod, err := staticpod.Read(path); err == nil && (slices.Contains(companions, pod.Program()) || s.isCopy(pod)) {
 			found = append(found, path)
 		}
 	}
@@ -139,12 +141,12 @@ func (s staticPod) companions() ([]string, error) {
 }
 
 // isCopy reports whether a pod runs etcd on the member's data dir.
-func (s staticPod) isCopy(p pod) bool {
-	c := p.etcd()
+func (s staticPod) isCopy(p staticpod.Pod) bool {
+	c := p.Etcd()
 	if c == nil {
 		return false
 	}
-	return p.hostPath(c, c.dataDir()) == filepath.Clean(s.member.DataDir)
+	return p.HostPath(c, c.DataDir()) == filepath.Clean(s.member.DataDir)
 }
 
 // moveAway moves a manifest into the state directory.
@@ -256,22 +258,22 @@ func (s staticPod) stop(ctx context.Context) error {
 
 // heldCompanions returns the original paths of the control plane's moved manifests, in the order in which they return.
 func (s staticPod) heldCompanions() ([]string, error) {
-	files, err := filepath.Glob(filepath.Join(globQuote(s.state), "*"+heldSuffix))
+	files, err := filepath.Glob(filepath.Join(globQuote(s.state), "*"+staticpod.HeldSuffix))
 	if err != nil {
 		return nil, err
 	}
 	order := map[string]int{}
 	var found []string
 	for _, file := range files {
-		path := filepath.Join(filepath.Dir(s.manifest), strings.TrimSuffix(filepath.Base(file), heldSuffix))
+		path := filepath.Join(filepath.Dir(s.manifest), strings.TrimSuffix(filepath.Base(file), staticpod.HeldSuffix))
 		if path == s.manifest {
 			continue
 		}
-		p, err := readPod(file)
+		p, err := staticpod.Read(file)
 		if err != nil {
 			return nil, err
 		}
-		if order[path] = slices.Index(companions, p.program()); order[path] < 0 {
+		if order[path] = slices.Index(companions, p.Program()); order[path] < 0 {
 			order[path] = len(companions) // a copy of etcd's manifest, when etcd runs already
 		}
 		found = append(found, path)
@@ -287,7 +289,7 @@ func (s staticPod) allow() error {
 	if err != nil {
 		return err
 	}
-	where, _, err := s.judgePlace(j.Here)
+	where, _, err := judgePlace(j.Here)
 	if err != nil {
 		return err
 	}
@@ -304,14 +306,14 @@ func (s staticPod) resume(ctx context.Context) error {
 		return err
 	}
 	for _, manifest := range held {
-		server, err := readPod(s.heldPath(manifest))
+		server, err := staticpod.Read(s.heldPath(manifest))
 		if err != nil {
 			return err
 		}
 		if err := s.start(ctx, manifest); err != nil {
 			return err
 		}
-		if server.program() == companions[0] {
+		if server.Program() == companions[0] {
 			if err := s.awaitAPIServer(ctx, server); err != nil {
 				return err
 			}
@@ -321,11 +323,11 @@ func (s staticPod) resume(ctx context.Context) error {
 }
 
 // awaitAPIServer waits for an API server to listen, for a limited time. Its clients retry by themselves.
-func (s staticPod) awaitAPIServer(ctx context.Context, server pod) error {
-	url := "https://0.0.0.0:" + server.port() // whatever address it listens on
+func (s staticPod) awaitAPIServer(ctx context.Context, server staticpod.Pod) error {
+	url := "https://0.0.0.0:" + server.Port() // whatever address it listens on
 	deadline := time.Now().Add(resumeTimeout)
 	for time.Now().Before(deadline) {
-		if ports, err := listening(ctx, nil, url); err != nil || len(ports) > 0 {
+		if ports, err := procs.Listening(ctx, nil, url); err != nil || len(ports) > 0 {
 			return err
 		}
 		if err := clock.Sleep(ctx, podPoll); err != nil {
@@ -336,60 +338,56 @@ func (s staticPod) awaitAPIServer(ctx context.Context, server pod) error {
 }
 
 // forecast reads the manifest, wherever it is.
-func (s staticPod) forecast(context.Context) (o startForecast) {
+func (s staticPod) forecast(context.Context) (o launch.Forecast) {
 	path := s.manifest
 	if _, err := os.Stat(path); isMissing(err) {
 		path = s.heldPath(s.manifest)
 	}
-	p, err := readPod(path)
+	p, err := staticpod.Read(path)
 	switch {
 	case isMissing(err):
-		o.problem("service", "%s is not there: correct service.static_pod of member %s, or bring the manifest "+
+		o.AddProblem("service", "%s is not there: correct service.static_pod of member %s, or bring the manifest "+
 			"back; if the pod is to stay stopped, put it at %s, where a restore keeps it", s.manifest, s.member.Name,
 			s.heldPath(s.manifest))
 		return o
 	case err != nil:
-		o.problem("service", "%v", err)
+		o.AddProblem("service", "%v", err)
 		return o
 	}
 	clients, err := s.companions()
 	if err != nil {
-		o.problem("service", "%v", err)
+		o.AddProblem("service", "%v", err)
 	}
 	for _, m := range clients {
-		if other, err := readPod(m); err == nil && s.isCopy(other) {
-			o.warn("service", "%s runs the same etcd as %s: move it out of this directory, because the kubelet "+
+		if other, err := staticpod.Read(m); err == nil && s.isCopy(other) {
+			o.AddWarning("service", "%s runs the same etcd as %s: move it out of this directory, because the kubelet "+
 				"runs every file there", m, s.manifest)
 		}
 	}
 	for _, m := range append(clients, s.manifest) {
 		if info, err := os.Lstat(m); err == nil && !info.Mode().IsRegular() {
-			o.problem("service", "%s is no plain file but %s: a restore could not bring it back as it is; put "+
+			o.AddProblem("service", "%s is no plain file but %s: a restore could not bring it back as it is; put "+
 				"the manifest itself there", m, info.Mode().Type())
 		}
 	}
 	for _, dir := range []string{filepath.Dir(s.manifest), filepath.Dir(s.state)} {
 		if err := unix.Access(dir, unix.W_OK|unix.X_OK); err != nil {
-			o.problem("permissions", "%s cannot be written to: %v; run requorum as root, or with sudo", dir, err)
+			o.AddProblem("permissions", "%s cannot be written to: %v; run requorum as root, or with sudo", dir, err)
 		}
 	}
 	if runs, err := kubeletRuns(); err == nil && !runs {
-		o.warn("service", "no kubelet runs here: it must by the time that a restore comes to the step start, and "+
+		o.AddWarning("service", "no kubelet runs here: it must by the time that a restore comes to the step start, and "+
 			"before if the pod still runs: systemctl status kubelet")
 	}
-	c := p.etcd()
+	c := p.Etcd()
 	if c == nil {
-		o.problem("service", "%s has no container that runs etcd", path)
+		o.AddProblem("service", "%s has no container that runs etcd", path)
 		return o
 	}
-	args, env, complete := c.command()
-	if dir := c.dataDir(); dir != "" && p.hostPath(c, dir) == "" {
-		o.problem("flags", "data dir %s of %s is on no hostPath of the pod: what a restore puts on the host "+
+	if dir := c.DataDir(); dir != "" && p.HostPath(c, dir) == "" {
+		o.AddProblem("flags", "data dir %s of %s is on no hostPath of the pod: what a restore puts on the host "+
 			"would not be there", dir, path)
 	}
-	o.addCommand(s.memberDirs, args, env, settingsOrigin{from: "manifest " + s.manifest, complete: complete,
-		prepared: len(p.Spec.InitContainers) > 0, host: func(path string) string { return p.hostPath(c, path) }})
-	o.version = c.version()
-	o.owner = p.owner(c)
+	o.AddPod(p, s.manifest, s.configuredPath)
 	return o
 }

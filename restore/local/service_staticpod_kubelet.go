@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/requorum/requorum/internal/hosts/procs"
+	"github.com/requorum/requorum/internal/hosts/staticpod"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/restore"
 )
@@ -69,12 +71,12 @@ func (s staticPod) awaitEnd(ctx context.Context) error {
 
 // stopSignal returns the signal for a process of the pods or a user of the data dir, or 0. Only etcd has data to save.
 func (s staticPod) stopSignal(p restore.Process, pods []restore.Process, waited time.Duration) syscall.Signal {
-	etcd, grace := isEtcd(p.Command), etcdGrace
+	etcd, grace := procs.IsEtcd(p.Command), etcdGrace
 	if s.mayKill {
 		grace = kubeletNotice + killGrace
 	}
 	switch {
-	case waited < kubeletNotice, !etcd && !slices.Contains(pods, p), hasOtherNamespace(p.PID, "net"):
+	case waited < kubeletNotice, !etcd && !slices.Contains(pods, p), procs.HasOtherNamespace(p.PID, "net"):
 		return 0
 	case etcd && waited < grace:
 		return syscall.SIGTERM
@@ -89,30 +91,31 @@ func (s staticPod) heldProcesses(ports []restore.Port) ([]restore.Process, error
 	if err != nil {
 		return nil, err
 	}
-	var pods []pod
+	var pods []staticpod.Pod
 	for _, h := range append(held, s.manifest) {
-		if p, err := readPod(s.heldPath(h)); err == nil {
+		if p, err := staticpod.Read(s.heldPath(h)); err == nil {
 			pods = append(pods, p)
 		}
 	}
 	found, err := findPods(pods...)
 	return slices.DeleteFunc(found, func(p restore.Process) bool {
-		return isEtcd(p.Command) && !slices.ContainsFunc(ports, func(port restore.Port) bool { return port.PID == p.PID })
+		hasPort := slices.ContainsFunc(ports, func(port restore.Port) bool { return port.PID == p.PID })
+		return procs.IsEtcd(p.Command) && !hasPort
 	}), err
 }
 
 // findPods returns the first containers of pods in the host's network. A cluster inside containers, such as one of
 // kind, can have the same command lines.
-func findPods(pods ...pod) ([]restore.Process, error) {
-	found, err := findPrograms(func(argv []string) string {
+func findPods(pods ...staticpod.Pod) ([]restore.Process, error) {
+	found, err := procs.FindPrograms(func(argv []string) string {
 		for _, p := range pods {
-			if p.isFirstContainer(argv) {
+			if p.IsFirstContainer(argv) {
 				return "is what " + p.Metadata.Name + "'s manifest starts"
 			}
 		}
 		return ""
 	})
-	return slices.DeleteFunc(found, func(p restore.Process) bool { return hasOtherNamespace(p.PID, "net") }), err
+	return slices.DeleteFunc(found, func(p restore.Process) bool { return procs.HasOtherNamespace(p.PID, "net") }), err
 }
 
 // start moves a manifest back, and restarts the kubelet if the pod does not start. The kubelet delays a container that
@@ -122,7 +125,7 @@ func (s staticPod) start(ctx context.Context, manifest string) error {
 	if err := s.moveBack(manifest); err != nil {
 		return err
 	}
-	p, err := readPod(manifest)
+	p, err := staticpod.Read(manifest)
 	if err != nil || !s.controlKubelet(ctx, "is-active") {
 		return err
 	}
@@ -140,14 +143,14 @@ func (s staticPod) start(ctx context.Context, manifest string) error {
 
 // controlKubelet reports whether a command of systemctl succeeds for the kubelet's unit.
 func (s staticPod) controlKubelet(ctx context.Context, verb string) bool {
-	_, err := s.runProgram(ctx, s.timeout(), "systemctl", "--no-ask-password", verb, "kubelet")
+	_, err := s.manager().Run(ctx, verb, "kubelet")
 	return err == nil
 }
 
 // runs reports whether a pod has a process.
-func (s staticPod) runs(p pod) (bool, error) {
+func (s staticPod) runs(p staticpod.Pod) (bool, error) {
 	found, err := findPods(p)
-	if err == nil && len(found) == 0 && p.etcd() != nil { // a shell may have started it
+	if err == nil && len(found) == 0 && p.Etcd() != nil { // a shell may have started it
 		found, err = s.processes()
 	}
 	return len(found) > 0, err
@@ -156,12 +159,12 @@ func (s staticPod) runs(p pod) (bool, error) {
 // countExits returns how often etcd's container has ended, and its last log below logs. The kubelet counts for the
 // pod's whole life, so the result is 0 while etcd runs, and if that is unknown.
 func (s staticPod) countExits(ctx context.Context, logs string) (exits int, log string) {
-	p, err := readPod(s.manifest)
-	if err != nil || p.etcd() == nil {
+	p, err := staticpod.Read(s.manifest)
+	if err != nil || p.Etcd() == nil {
 		return 0, ""
 	}
 	dir := filepath.Join(logs, cmp.Or(p.Metadata.Namespace, "default")+"_"+p.Metadata.Name)
-	files, _ := filepath.Glob(filepath.Join(globQuote(dir)+"-*", globQuote(p.etcd().Name), "*.log")) // it is quoted
+	files, _ := filepath.Glob(filepath.Join(globQuote(dir)+"-*", globQuote(p.Etcd().Name), "*.log")) // it is quoted
 	var newest time.Time
 	for _, file := range files {
 		restarts, err := strconv.Atoi(strings.TrimSuffix(filepath.Base(file), ".log"))
@@ -173,7 +176,7 @@ func (s staticPod) countExits(ctx context.Context, logs string) (exits int, log 
 	if runs, err := s.runs(p); runs || err != nil {
 		return 0, ""
 	}
-	if ports, err := listening(ctx, nil, s.member.PeerURL, s.member.ClientURL); len(ports) > 0 || err != nil {
+	if ports, err := procs.Listening(ctx, nil, s.member.PeerURL, s.member.ClientURL); len(ports) > 0 || err != nil {
 		return 0, "" // this user may not see the process
 	}
 	return exits, log
@@ -189,7 +192,7 @@ func (s staticPod) readLastRun(ctx context.Context, logs string) endedRun {
 	if log == "" {
 		return endedRun{}
 	}
-	run := readLogFile(account{}, log)
+	run := readLogFile(procs.Account{}, log)
 	for i, line := range run.Output {
 		var ofDocker struct{ Log string } // with cri-dockerd
 		if json.Unmarshal([]byte(line), &ofDocker) == nil {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest/need"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -214,7 +215,7 @@ func TestCopyOfManifest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	problems := staticPod{p, r.member.Service.StaticPod}.forecast(t.Context()).problems
+	problems := staticPod{p, r.member.Service.StaticPod}.forecast(t.Context()).Problems
 	if !slices.ContainsFunc(problems, func(p restore.Problem) bool {
 		return p.Warn && strings.Contains(p.Detail, "etcd.yaml.bak runs the same etcd")
 	}) {
@@ -286,8 +287,9 @@ func TestPodsEndWithoutKubelet(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.must(restore.ActLock, restore.ActInhibit, restore.ActStop)
-	if isAlive(etcd) || isAlive(server) || !isAlive(other) {
-		t.Errorf("alive: etcd %v, the API server %v, another etcd %v", isAlive(etcd), isAlive(server), isAlive(other))
+	if procs.IsAlive(etcd) || procs.IsAlive(server) || !procs.IsAlive(other) {
+		t.Errorf("alive: etcd %v, the API server %v, another etcd %v",
+			procs.IsAlive(etcd), procs.IsAlive(server), procs.IsAlive(other))
 	}
 }
 
@@ -424,14 +426,14 @@ func TestManifestsAreNotLost(t *testing.T) {
 	if err := os.WriteFile(s.manifest, []byte(etcdManifest), 0o640); err != nil {
 		t.Fatal(err)
 	}
-	if o := s.forecast(t.Context()); !slices.ContainsFunc(o.problems,
+	if o := s.forecast(t.Context()); !slices.ContainsFunc(o.Problems,
 		func(p restore.Problem) bool { return strings.Contains(p.Detail, "again.yaml is no plain file") }) {
-		t.Errorf("problems %+v", o.problems)
+		t.Errorf("problems %+v", o.Problems)
 	}
 	if err := os.Remove(s.manifest); err != nil {
 		t.Fatal(err)
 	}
-	if problems := s.forecast(t.Context()).problems; len(problems) != 1 || !strings.Contains(problems[0].Detail,
+	if problems := s.forecast(t.Context()).Problems; len(problems) != 1 || !strings.Contains(problems[0].Detail,
 		"is not there") {
 		t.Errorf("problems %+v", problems)
 	}
@@ -454,11 +456,11 @@ func TestManifestSettings(t *testing.T) {
 		ListenClient:    []string{"https://127.0.0.1:2379", "https://10.0.0.1:2379"},
 		AdvertiseClient: []string{"https://10.0.0.1:2379"},
 		TLSFiles:        []string{"/etc/kubernetes/pki/etcd/server.crt"}}
-	if o.flags == nil || !reflect.DeepEqual(*o.flags, want) {
-		t.Errorf("%+v\nwant %+v", o.flags, want)
+	if o.Flags == nil || !reflect.DeepEqual(*o.Flags, want) {
+		t.Errorf("%+v\nwant %+v", o.Flags, want)
 	}
-	if o.version != "3.5.15" || o.owner == nil || *o.owner != (owner{995, 0}) {
-		t.Errorf("version %q, owner %+v", o.version, o.owner)
+	if o.Version != "3.5.15" || o.Owner == nil || *o.Owner != (procs.Owner{UID: 995, GID: 0}) {
+		t.Errorf("version %q, owner %+v", o.Version, o.Owner)
 	}
 	for what, c := range map[string]struct{ from, to, problem string }{
 		"no volume":      {"path: /data/etcd", "", "is on no hostPath"},
@@ -468,43 +470,15 @@ func TestManifestSettings(t *testing.T) {
 	} {
 		write(strings.Replace(etcdManifest, c.from, c.to, 1))
 		o := s.forecast(t.Context())
-		if c.problem != "" && !slices.ContainsFunc(o.problems, func(p restore.Problem) bool {
+		if c.problem != "" && !slices.ContainsFunc(o.Problems, func(p restore.Problem) bool {
 			return !p.Warn &&
 				strings.Contains(p.Detail, c.problem)
 		}) {
-			t.Errorf("%s: %+v", what, o.problems)
+			t.Errorf("%s: %+v", what, o.Problems)
 		}
 	}
 	write(strings.Replace(etcdManifest, "value: cp1", "valueFrom: {fieldRef: {fieldPath: spec.nodeName}}", 1))
-	if o := s.forecast(t.Context()); o.flags.Name != "" || o.flags.Complete {
-		t.Errorf("a name that only the kubelet knows counts as known: %+v", o.flags)
-	}
-}
-
-// A process is the pod's only if its whole command line is: another control plane may run on the same machine.
-func TestPodProcess(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "kube-apiserver.yaml")
-	text := "kind: Pod\nspec:\n  containers:\n  - command: [kube-apiserver, --secure-port=6444, " +
-		"--advertise-address=$(HOST)]\n"
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	p, err := readPod(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if p.port() != "6444" || p.program() != "kube-apiserver" {
-		t.Errorf("port %s, program %s", p.port(), p.program())
-	}
-	for line, want := range map[string]bool{
-		"/usr/local/bin/kube-apiserver --secure-port=6444 --advertise-address=10.0.0.1": true,
-		"kube-apiserver --secure-port=6443 --advertise-address=10.0.0.1":                false,
-		"kube-apiserver --secure-port=6444":                                             false,
-		"etcd --secure-port=6444 --advertise-address=10.0.0.1":                          false,
-		"": false,
-	} {
-		if got := p.isFirstContainer(strings.Fields(line)); got != want {
-			t.Errorf("%q: %v", line, got)
-		}
+	if o := s.forecast(t.Context()); o.Flags.Name != "" || o.Flags.Complete {
+		t.Errorf("a name that only the kubelet knows counts as known: %+v", o.Flags)
 	}
 }

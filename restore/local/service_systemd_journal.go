@@ -4,34 +4,28 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/fatal"
+	"github.com/requorum/requorum/internal/hosts/systemctl"
 )
 
 // This file reads the runs of a unit in the journal.
-
-// journalTimeout limits a call of journalctl.
-const journalTimeout = 10 * time.Second
 
 var _ loggingService = systemd{}
 
 func (s systemd) lastRun(ctx context.Context) endedRun {
 	p, err := s.show(ctx, "Id", "ActiveState", "SubState", "NRestarts")
-	isRunning := isUp(p.get("ActiveState")) && !isRestarting(p)
-	if err != nil || isRunning && countRestarts(p) == 0 {
+	isRunning := p.IsUp() && !p.IsRestarting()
+	if err != nil || isRunning && p.CountRestarts() == 0 {
 		return endedRun{}
 	}
-	_, _ = s.runProgram(ctx, journalTimeout, "journalctl", "--sync") // without it, the last lines may be missing
-	// Without --all, a line with a long stack has no text.
-	journal, _ := s.runProgram(ctx, journalTimeout, "journalctl", "--unit="+cmp.Or(p.get("Id"), s.unit), "--all",
-		fmt.Sprint("--lines=", fatal.MaxLines), "--no-pager", "--output=json") // no output is no run
-	runs := parseRuns(journal)
-	if last := len(runs) - 1; last >= 0 && isUp(p.get("ActiveState")) && !runs[last].hasEnded() {
+
+	runs := parseRuns(systemctl.ReadJournal(ctx, cmp.Or(p.Get("Id"), s.unit), fatal.MaxLines))
+	if last := len(runs) - 1; last >= 0 && p.IsUp() && !runs[last].hasEnded() {
 		runs = runs[:last]
 	}
 	if len(runs) == 0 {

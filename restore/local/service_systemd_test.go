@@ -5,30 +5,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/hosts/systemctl"
 	"github.com/requorum/requorum/restore"
 )
-
-// systemctlText is what systemctl show prints for a unit, with the values that a test gives; %s is a directory of the
-// test.
-const systemctlText = `Id=etcd.service
-LoadState=loaded
-NeedDaemonReload=no
-UnitFileState=enabled
-BoundBy=
-PassEnvironment=
-WorkingDirectory=
-RootDirectory=
-RootImage=
-User=
-Group=
-DynamicUser=no
-`
 
 // show makes a systemctl that answers with a text; it is the first in the PATH.
 func show(t *testing.T, text string) {
@@ -44,142 +27,18 @@ func show(t *testing.T, text string) {
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 }
 
-// How a unit would start etcd is read from its command, its environment and its environment files, as systemd expands
-// them.
-func TestUnitSettings(t *testing.T) {
-	dir := t.TempDir()
-	program := filepath.Join(dir, "etcd")
-	files := map[string]string{
-		program: etcdMain,
-		filepath.Join(dir, "default"): "# settings\n; " +
-			"more\nETCD_NAME=file\nETCD_DATA_DIR=\"/var/lib/file\"\nDAEMON_ARGS=\"--enable-pprof \\\n " +
-			" --wal-dir=/wal\"\n" +
-			"ETCD_LISTEN_PEER_URLS='https://10.0.0.1:2380'\nETCD_QUOTA_BACKEND_BYTES=8589934592\nnot an assignment\n",
+// newUnit returns the service of a member that has no data yet.
+func newUnit(t *testing.T, name string) systemd {
+	t.Helper()
+	p, err := newMemberDirs(restore.Member{Name: "etcd1", DataDir: t.TempDir()}, "")
+	if err != nil {
+		t.Fatal(err)
 	}
-	for path, text := range files {
-		if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
-			t.Fatal(err)
-		}
-	}
-	const rest = " ; ignore_errors=no ; start_time=[n/a] ; stop_time=[n/a] ; pid=0 ; code=(null) ; status=0/0 }\n"
-	for _, c := range []struct {
-		name, text string
-		want       restore.Flags
-	}{
-		{"flags", "ExecStart={ path=" + program + " ; argv[]=" + program + " --name a --data-dir=/d " +
-			"--force-new-cluster" +
-			rest,
-			restore.Flags{Name: "a", DataDir: "/d", ForceNewCluster: true, Complete: true}},
-		{"etcd's own defaults", "WorkingDirectory=/var/lib/etcd\nExecStart={ path=" + program + " ; argv[]=" +
-			program + rest,
-			restore.Flags{Name: "default", DataDir: "/var/lib/etcd/default.etcd", Complete: true}},
-		{"environment", "Environment=ETCD_NAME=e \"ETCD_DATA_DIR=/a b\" \"X=\\\"q\\\"\"\nExecStart={ path=" + program +
-			" ; argv[]=" + program + rest,
-			restore.Flags{Name: "e", DataDir: "/a b", Complete: true}},
-		{"a file goes before the unit's environment",
-			"Environment=ETCD_NAME=e ETCD_DATA_DIR=/e\nEnvironmentFiles=" + dir +
-				"/missing (ignore_errors=yes)\nEnvironmentFiles=" + dir + "/default (ignore_errors=no)\n" +
-				"ExecStart={ path=" + program + " ; argv[]=" + program + " $DAEMON_ARGS" + rest,
-			restore.Flags{Name: "file", DataDir: "/var/lib/file", WALDir: "/wal",
-				ListenPeer: []string{"https://10.0.0.1:2380"},
-				QuotaBytes: 8 << 30, Complete: true}},
-		{"a shell, as Red Hat has it", "EnvironmentFiles=" + dir + "/default (ignore_errors=no)\nExecStart={ " +
-			"path=/bin/bash ; argv[]=/bin/bash -c GOMAXPROCS=$(nproc) " + program +
-			rest,
-			restore.Flags{Name: "file", DataDir: "/var/lib/file", ListenPeer: []string{"https://10.0.0.1:2380"},
-				QuotaBytes: 8 << 30, Complete: true}},
-		{"a dollar sign and an unset variable", "ExecStart={ path=" + program + " ; argv[]=" + program +
-			" --name ${NOTHING}a$$b --data-dir /d" + rest,
-			restore.Flags{DataDir: "/d"}},
-		{"a variable of systemd", "ExecStart={ path=" + program + " ; argv[]=" + program +
-			" --data-dir ${STATE_DIRECTORY} --name a" + rest, restore.Flags{Name: "a"}},
-		{"variables that are unset, or set by env", "Environment=ETCD_NAME=a\nUnsetEnvironment=ETCD_NAME\n" +
-			"ExecStart={ path=/usr/bin/env ; argv[]=/usr/bin/env ETCD_DATA_DIR=/d " + program + rest,
-			restore.Flags{Name: "default", DataDir: "/d", Complete: true}},
-		{"the environment of systemd", "ETCD_NAME=all\nExecStart={ path=" + program + " ; argv[]=" + program +
-			" --data-dir /d" + rest, restore.Flags{Name: "all", DataDir: "/d", Complete: true}},
-		{"bind mounts", "BindPaths=/srv:/var:rbind -/srv/e:/var/lib/etcd\nExecStart={ path=" + program + " ; argv[]=" +
-			program + " --name a --data-dir /var/lib/etcd --wal-dir /var/wal" + rest,
-			restore.Flags{Name: "a", DataDir: "/srv/e", WALDir: "/srv/wal", Complete: true}},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			show(t, systemctlText+c.text)
-			c.want.From, c.want.Program = "unit etcd.service", program
-			o := (&memberDirs{}).at("etcd").forecast(t.Context())
-			if o.flags == nil || !reflect.DeepEqual(*o.flags, c.want) {
-				t.Errorf("%+v\nwant %+v", o.flags, c.want)
-			}
-			if o.owner == nil || o.owner.uid != 0 {
-				t.Errorf("a unit without User= runs as %+v", o.owner)
-			}
-			for _, p := range o.problems {
-				if p.Check != "permissions" { // this machine need not have systemd
-					t.Errorf("%+v", p)
-				}
-			}
-		})
-	}
-	for name, text := range map[string]string{
-		"a container": "ExecStart={ path=/usr/bin/docker ; argv[]=/usr/bin/docker run -v /var/lib/etcd:/data etcd " +
-			"--data-dir /data" + rest,
-		"a chroot": "RootDirectory=/srv\nExecStart={ path=" + program + " ; argv[]=" + program +
-			" --data-dir /d" + rest,
-		"a script": "ExecStart={ path=/opt/run ; argv[]=/opt/run etcdish" + rest,
-	} {
-		show(t, systemctlText+text)
-		if o := (&memberDirs{}).at("etcd").forecast(t.Context()); o.flags != nil {
-			t.Errorf("%s: flags that mean something else are taken for etcd's: %+v", name, o.flags)
-		}
-	}
+	return p.at(name)
 }
 
 // at is the place's unit.
-func (p *memberDirs) at(unit string) systemd { return systemd{p, unitName(unit)} }
-
-// What would keep a unit from being started is found before anything is stopped.
-// The expected values are those that systemd gives to a service.
-func TestEnvironmentFile(t *testing.T) {
-	for text, want := range map[string][]string{
-		"A=1\nexport ETCD_NAME=m1\nB=2":                           {"A=1", "B=2"},
-		"# A=1\n; B=2\n\nno assignment\n C = 3 \r\nD=":            {"C=3", "D="},
-		"A='one' \nB=\"t\\$w\\\"o\\d\"\nC=it's \"so\"\n":          {"A=one", `B=t$w"o\d`, `C=it's "so"`},
-		"A=one \\\n two\nB=\"a\nb\"'c'd\nC=x\\ y\n":               {"A=one  two", "B=a\nbcd", "C=x y"},
-		"1A=1\nA-B=2\nETCD_INITIAL_CLUSTER=a=http://a,b=http://b": {"ETCD_INITIAL_CLUSTER=a=http://a,b=http://b"},
-	} {
-		if got := parseEnvironmentFile(text); !slices.Equal(got, want) {
-			t.Errorf("%q: %q, want %q", text, got, want)
-		}
-	}
-}
-
-func TestUnitProblems(t *testing.T) {
-	dir := t.TempDir()
-	for _, c := range []struct {
-		name, from, to string
-		warn           bool
-	}{
-		{"no unit", "LoadState=loaded", "LoadState=not-found", false},
-		{"is masked", "LoadState=loaded", "LoadState=masked", false},
-		{"is bad-setting", "LoadState=loaded", "LoadState=bad-setting", false},
-		{"daemon-reload", "NeedDaemonReload=no", "NeedDaemonReload=yes", false},
-		{"is disabled", "UnitFileState=enabled", "UnitFileState=disabled", true},
-		{"patroni.service are bound", "BoundBy=", "BoundBy=patroni.service", true},
-		{"is not there: it would not start", "BoundBy=", "EnvironmentFiles=" + dir +
-			"/missing (ignore_errors=no)", false},
-		{"starts " + dir + "/etcd, which is not there", "BoundBy=", "ExecStart={ path=" + dir +
-			"/etcd ; argv[]=" + dir +
-			"/etcd --name a ; ignore_errors=no }", false},
-	} {
-		show(t, strings.Replace(systemctlText, c.from, c.to, 1))
-		o := (&memberDirs{}).at("etcd.service").forecast(t.Context())
-		if !slices.ContainsFunc(o.problems, func(p restore.Problem) bool {
-			return strings.Contains(p.Detail, c.name) &&
-				p.Warn == c.warn
-		}) {
-			t.Errorf("%s: %+v", c.to, o.problems)
-		}
-	}
-}
+func (p *memberDirs) at(unit string) systemd { return systemd{p, systemctl.UnitName(unit)} }
 
 // Only a unit that systemd itself calls inactive or failed is down: one that waits to be restarted is not.
 func TestUnitStates(t *testing.T) {
@@ -187,7 +46,7 @@ func TestUnitStates(t *testing.T) {
 		"reloading":   true,
 		"maintenance": true, "inactive": false, "failed": false} {
 		show(t, "Id=etcd.service\nActiveState="+state+"\nSubState=x\nDropInPaths=\n")
-		s, err := (&memberDirs{}).at("etcd").status(t.Context())
+		s, err := newUnit(t, "etcd").status(t.Context())
 		if err != nil || s.active != active {
 			t.Errorf("%s: active %v, %v", state, s.active, err)
 		}
@@ -198,13 +57,13 @@ func TestUnitStates(t *testing.T) {
 	for name, text := range map[string]string{"nothing": "", "no state": "Id=etcd.service\n"} {
 		show(t, text)
 		var h *restore.HostError
-		if _, err := (&memberDirs{}).at("etcd").status(t.Context()); !errors.As(err, &h) ||
+		if _, err := newUnit(t, "etcd").status(t.Context()); !errors.As(err, &h) ||
 			h.Code != restore.HostCommand {
 			t.Errorf("a systemctl that says %s counts as an answer: %v", name, err)
 		}
 	}
 	t.Setenv("PATH", t.TempDir())
-	if _, err := (&memberDirs{}).at("etcd").status(t.Context()); err == nil {
+	if _, err := newUnit(t, "etcd").status(t.Context()); err == nil {
 		t.Error("a missing systemctl counts as an answer")
 	}
 }
@@ -225,7 +84,7 @@ func TestUnitEndsAgain(t *testing.T) {
 		{"ActiveState=activating\nSubState=start\nNRestarts=17\nExecMainStartTimestampMonotonic=1\n", 0, false},
 	} {
 		show(t, "Id=etcd.service\n"+c.text)
-		s, err := (&memberDirs{}).at("etcd").status(t.Context())
+		s, err := newUnit(t, "etcd").status(t.Context())
 		if err != nil || s.exits != c.exits || s.waits != c.waits || !s.active {
 			t.Errorf("%q: %+v, %v", c.text, s, err)
 		}
@@ -317,7 +176,7 @@ func TestUnitStops(t *testing.T) {
 		}
 		t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 		if err := eventually(func() error {
-			return (&memberDirs{}).at("etcd").apply(t.Context(), restore.ActStop)
+			return newUnit(t, "etcd").apply(t.Context(), restore.ActStop)
 		}); err != nil {
 			t.Errorf("%s: %v", c.state, err)
 		}
@@ -330,7 +189,7 @@ func TestUnitStops(t *testing.T) {
 // Starts are allowed as soon as the drop-in is removed. If the process was killed before systemd reloaded its units,
 // the next attempt reloads them, because a unit that needs a reload blocks the next restore.
 func TestUnitIsReloaded(t *testing.T) {
-	for drop, reloads := range map[string]bool{systemUnits + "/none.service.d/" + inhibitor: true, "": false} {
+	for drop, reloads := range map[string]bool{systemctl.UnitDir + "/none.service.d/" + inhibitor: true, "": false} {
 		dir := t.TempDir()
 		script := "#!/bin/sh\ncase \"$*\" in\n*show*) echo Id=none.service; echo DropInPaths=" + drop +
 			" ;;\n*daemon-reload*) echo >" + dir + "/reloaded ;;\nesac\n"
@@ -339,7 +198,7 @@ func TestUnitIsReloaded(t *testing.T) {
 		}
 		t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 		if err := eventually(func() error {
-			return (&memberDirs{}).at("none").apply(t.Context(), restore.ActAllow)
+			return newUnit(t, "none").apply(t.Context(), restore.ActAllow)
 		}); err != nil {
 			t.Fatal(err)
 		}
@@ -361,37 +220,4 @@ func fakeJournal(t *testing.T, text string) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-}
-
-// Whom a unit runs as is asked of the system, which may know users from elsewhere than files.
-func TestUnitOwner(t *testing.T) {
-	dir := t.TempDir()
-	const getent = "#!/bin/sh\ncase $1-$2 in\npasswd-etcd) echo etcd:x:995:994:etcd:/var/lib/etcd:/bin/false " +
-		";;\ngroup-ops) echo ops:x:1200: ;;\n*) exit 2 ;;\nesac\n"
-	if err := os.WriteFile(filepath.Join(dir, "getent"), []byte(getent), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-	for _, c := range []struct {
-		user, group string
-		want        *owner
-	}{
-		{"", "", &owner{0, 0}}, {"etcd", "", &owner{995, 994}}, {"etcd", "ops", &owner{995, 1200}},
-		{"", "ops", &owner{0, 1200}},
-		{"4711", "4712", &owner{4711, 4712}}, {"4711", "", nil}, {"nobody-knows", "", nil},
-		{"etcd", "nobody-knows", nil},
-	} {
-		if got := (&memberDirs{}).at("etcd").ownerOf(t.Context(), c.user, c.group); !reflect.DeepEqual(got, c.want) {
-			t.Errorf("User=%s Group=%s: %+v, want %+v", c.user, c.group, got, c.want)
-		}
-	}
-}
-
-func TestSpans(t *testing.T) {
-	for text, want := range map[string]time.Duration{"1min 30s": 90 * time.Second, "500ms": 500 * time.Millisecond,
-		"infinity": time.Hour, "": 0, "2h 5.5s": 2*time.Hour + 5500*time.Millisecond, "soon": 0, "5": 0} {
-		if got := parseSpan(text); got != want {
-			t.Errorf("%q: %s, want %s", text, got, want)
-		}
-	}
 }

@@ -1,10 +1,8 @@
 package local
 
 import (
-	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +12,8 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/need"
+	"github.com/requorum/requorum/internal/hosts/launch"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -69,15 +69,14 @@ func TestSettingsAgreeWithEtcd(t *testing.T) {
 					t.Fatal(err)
 				}
 				start := "cd " + dir + " && " + fill(spelling.command)
-				forecast := commands{&memberDirs{member: restore.Member{Service: restore.Service{Start: start}}}}.
-					forecast(t.Context())
-				forecast.problems = append(forecast.problems, forecast.askFlags(t.Context(), account{})...)
+				forecast := launch.OfCommand(start, dir, launch.AsFound)
+				forecast.Problems = append(forecast.Problems, forecast.AskFlags(t.Context(), procs.Account{})...)
 				log := filepath.Join(dir, "log")
 				server := etcdtest.NewProgram(t, log)
 				server.Start(t, "sh", "-c", start)
 				member, started := awaitMember(t, server, client)
-				if started == slices.ContainsFunc(forecast.problems, func(p restore.Problem) bool { return !p.Warn }) {
-					t.Fatalf("etcd has started: %t; problems: %v", started, forecast.problems)
+				if started == slices.ContainsFunc(forecast.Problems, func(p restore.Problem) bool { return !p.Warn }) {
+					t.Fatalf("etcd has started: %t; problems: %v", started, forecast.Problems)
 				}
 				if !started {
 					return
@@ -88,7 +87,7 @@ func TestSettingsAgreeWithEtcd(t *testing.T) {
 					t.Fatalf("the server is not found: %v", err)
 				}
 				output, _ := os.ReadFile(log) // the comparison fails without it
-				f, would := servers[i].Flags, forecast.flags
+				f, would := servers[i].Flags, forecast.Flags
 				wal := filepath.Join(f.DataDir, "member/wal")
 				if f.WALDir != "" {
 					wal = f.WALDir
@@ -128,51 +127,12 @@ func TestStartCommandsWithShell(t *testing.T) {
 	} {
 		m := restore.Member{Name: "a", DataDir: "/d", Service: restore.Service{Start: strings.ReplaceAll(start, "@", dir)}}
 		o, got := commands{&memberDirs{member: m}}.forecast(t.Context()), "refused"
-		if len(o.problems) == 0 {
-			got = fmt.Sprint(o.flags.DataDir, " ", o.flags.Name, ", complete: ", o.flags.Complete)
+		if len(o.Problems) == 0 {
+			got = fmt.Sprint(o.Flags.DataDir, " ", o.Flags.Name, ", complete: ", o.Flags.Complete)
 		}
 		if got != want {
-			t.Errorf("%s: %q, want %q: %v", start, got, want, o.problems)
+			t.Errorf("%s: %q, want %q: %v", start, got, want, o.Problems)
 		}
-	}
-}
-
-// The commands that init writes find their own server in any spelling, and no other.
-func TestRepeatedCommands(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	program := filepath.Join(dir, "etcd-3.6.16")
-	if err := os.WriteFile(program, []byte("#!/bin/sh\nread never\n"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	lines := [][]string{
-		{"--data-dir", dir + "/d"}, {"--data-dir", dir + "/d 2", "--name", "a b"}, {"--data-dir=" + dir + "/./e+(/"},
-		{"--force-new-cluster", "--config-file", dir + "/it's.yml"},
-	}
-	var pids []int
-	for _, args := range lines {
-		cmd := exec.Command(program, args...)
-		input, err := cmd.StdinPipe()
-		if err = errors.Join(err, cmd.Start()); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _, _ = input.Close(), cmd.Wait() })
-		pids = append(pids, cmd.Process.Pid)
-	}
-	for i, args := range lines {
-		s := repeatCommand(append([]string{"./etcd"}, args...), program, dir+"/etcd")
-		if out, err := exec.Command("sh", "-c", s.Status).Output(); string(out) != fmt.Sprintln(pids[i]) {
-			t.Errorf("%s finds %q, not %d: %v", s.Status, out, pids[i], err)
-		}
-		if f := (commands{&memberDirs{member: restore.Member{Service: s}}}).forecast(t.Context()).flags; f == nil ||
-			strings.Contains(s.Start, "force") {
-			t.Errorf("%s is read as %+v", s.Start, f)
-		}
-	}
-	s := repeatCommand(append([]string{"./etcd"}, lines[0]...), program, dir+"/gone")
-	o := commands{&memberDirs{member: restore.Member{Service: s}, data: dir + "/d"}}.forecast(t.Context())
-	if !strings.Contains(fmt.Sprint(o), "mkdir -p") {
-		t.Errorf("after a reboot has removed its directory, %s is read as %+v", s.Start, o)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"syscall"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/internal/sys/selinux"
 	"github.com/requorum/requorum/restore"
 )
@@ -40,7 +41,7 @@ func (h *Host) stage(ctx context.Context, p *memberDirs, req restore.StageReques
 		return err
 	}
 	if j.Here.Staged != nil && j.Here.Staged.Checksum == req.Checksum {
-		if ok, _, err := p.compareStaged(ctx, j.Here); err != nil {
+		if ok, _, err := compareStaged(ctx, j.Here); err != nil {
 			return fmt.Errorf("%s: inspect the staged data: %w", p.member.Name, err)
 		} else if ok {
 			return nil
@@ -197,7 +198,7 @@ func (p *memberDirs) recordStaged(req restore.StageRequest, units []restore.Unit
 		return err
 	}
 	here.Units = units
-	here.Staged = &restore.Staged{Checksum: req.Checksum, Boot: bootID(), Files: files}
+	here.Staged = &restore.Staged{Checksum: req.Checksum, Boot: procs.BootID(), Files: files}
 	if req.Join == nil {
 		if here.Staged.DB, err = filepath.Rel(units[0].Staged, p.dbPath(units[0].Staged)); err != nil {
 			return err
@@ -211,12 +212,12 @@ func (p *memberDirs) recordStaged(req restore.StageRequest, units []restore.Unit
 func (p *memberDirs) copyOwner(ctx context.Context, staged, live string) error {
 	info, err := os.Stat(live)
 	mode, exists := fs.FileMode(0o700), err == nil
-	var of *owner
+	var of *procs.Owner
 	switch {
 	case err == nil:
 		mode = info.Mode().Perm()
 	case isMissing(err):
-		if of = p.service().forecast(ctx).owner; of != nil {
+		if of = p.service().forecast(ctx).Owner; of != nil {
 			break
 		}
 		if info, err = os.Stat(filepath.Dir(live)); err != nil {
@@ -227,15 +228,15 @@ func (p *memberDirs) copyOwner(ctx context.Context, staged, live string) error {
 	}
 	guessed := of == nil && !exists
 	if of == nil {
-		of = new(ownerOfFile(info))
+		of = new(procs.OwnerOfFile(info))
 	}
-	mayKeep := guessed || of.uid == os.Geteuid() // only root can give files away
-	if of.uid != os.Geteuid() || of.gid != os.Getegid() {
+	mayKeep := guessed || of.UID == os.Geteuid() // only root can give files away
+	if of.UID != os.Geteuid() || of.GID != os.Getegid() {
 		err := filepath.WalkDir(staged, func(path string, d fs.DirEntry, err error) error {
 			if err != nil {
 				return err
 			}
-			if err := os.Lchown(path, of.uid, of.gid); err != nil && (!mayKeep || !errors.Is(err, fs.ErrPermission)) {
+			if err := os.Lchown(path, of.UID, of.GID); err != nil && (!mayKeep || !errors.Is(err, fs.ErrPermission)) {
 				return err
 			}
 			return dbfile.Sync(path) // or a file: a lost owner would keep etcd from opening it
@@ -259,7 +260,7 @@ func (p *memberDirs) discard() error {
 	if err != nil {
 		return err
 	}
-	if where, detail, err := p.judgePlace(j.Here); err != nil {
+	if where, detail, err := judgePlace(j.Here); err != nil {
 		return err
 	} else if where != restore.PlaceOld {
 		return p.hostError(restore.HostChanged, "", "discard what is staged: the place is %s; %s", where, detail)

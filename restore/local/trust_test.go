@@ -20,6 +20,8 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/need"
+	"github.com/requorum/requorum/internal/hosts/launch"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -194,7 +196,7 @@ func TestProcessInContainer(t *testing.T) {
 	p, err := newMemberDirs(newRig(t, m.dir).member, "")
 	m.must(err)
 	flags, user := p.readProcessFlags(t.Context(), []restore.Process{{PID: pid}})
-	if flags == nil || flags.Name != "boxed" || askVersion(t.Context(), user, flags.Program) != "3.5.99" {
+	if flags == nil || flags.Name != "boxed" || launch.AskVersion(t.Context(), user, flags.Program) != "3.5.99" {
 		t.Fatalf("flags %+v, or no version", flags)
 	}
 	if ran, _ := os.ReadFile(m.path("bin/ran")); string(ran) != fmt.Sprint(alice) {
@@ -372,7 +374,7 @@ func TestLinkInDataDir(t *testing.T) {
 	m.must(os.WriteFile(data+"/roots", nil, 0o600))
 	m.must(syscall.Mkfifo(data+"/pipe", 0o600))
 	for name, want := range map[string]bool{"foreign": false, "own": true, "roots": true, "pipe": false} {
-		f, err := openBelow(data, data+"/"+name)
+		f, err := procs.OpenBelow(data, data+"/"+name)
 		if (err == nil) != want {
 			t.Errorf("%s: the error is %v", name, err)
 		} else if want {

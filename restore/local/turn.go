@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/requorum/requorum/internal/etcd/turns"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -21,7 +22,7 @@ func (p *memberDirs) inspectTurn(ctx context.Context) turns.Stage {
 		return turns.Done
 	}
 	if len(running) == 0 {
-		if lacksCorruptCheck(p.service().forecast(ctx).flags) {
+		if lacksCorruptCheck(p.service().forecast(ctx).Flags) {
 			return turns.Done
 		}
 		return turns.Stopped
@@ -38,8 +39,8 @@ func lacksCorruptCheck(f *restore.Flags) bool { return f != nil && f.Complete &&
 
 // keepsPeersWaiting reports whether the peer port is closed, or accepts a request without an answer. It presents
 // etcd's certificate for peers, because etcd rejects any other one before it serves.
-func (p *memberDirs) keepsPeersWaiting(ctx context.Context, flags *restore.Flags, user account) bool {
-	peerPair := flags.KeyPairs[max(0, len(flags.KeyPairs)-1):] // tlsFiles lists it last
+func (p *memberDirs) keepsPeersWaiting(ctx context.Context, flags *restore.Flags, user procs.Account) bool {
+	peerPair := flags.KeyPairs[max(0, len(flags.KeyPairs)-1):] // it is listed last
 	return slices.ContainsFunc(p.localPeerURLs(flags), func(u string) bool {
 		response, err := get(ctx, u+"/version", clientConfigs(u, user, peerPair)[0])
 		if err == nil {

@@ -1,0 +1,85 @@
+package launch
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/hosts/procs"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/shell"
+	"github.com/requorum/requorum/internal/text/safetext"
+)
+
+// forcesNewCluster matches the flag or the variable in a text for a shell, outside of comments.
+var forcesNewCluster = regexp.MustCompile(
+	`(?im)^[^#\n]*(-force-new-cluster([^=\w-]|$)|force[-_]new[-_]cluster=['"]?(1|t|true)\b)`)
+
+// OfCommand returns how a shell command would start the etcd of a data dir. What a shell or another program may change
+// is unknown, but must not mention force-new-cluster.
+func OfCommand(start, dataDir string, nameDir DirNamer) Forecast {
+	words, plain := shell.SplitWords(start)
+	for i := 1; i < len(words); i++ {
+		if words[i-1] == "." || words[i-1] == "source" {
+			sourced, _ := disk.ReadFile(words[i]) // without it, less is known
+			start, plain = start+"\n"+string(sourced), false
+		}
+	}
+
+	o := readStart(words, plain, dataDir, nameDir)
+	if (o.Flags == nil || !o.Flags.Complete) && forcesNewCluster.MatchString(start) {
+		o.AddProblem("flags", "force-new-cluster is in the start command, or in a file that it reads: the member would "+
+			"leave the others behind at its start; remove it")
+	}
+	return o
+}
+
+// readStart reads the settings of the first etcd in the words of a command. plain reports that a shell changes none.
+func readStart(words []string, plain bool, dataDir string, nameDir DirNamer) (o Forecast) {
+	for i, w := range words {
+		if !procs.IsEtcd(w) {
+			continue
+		}
+		program, err := exec.LookPath(w)
+		if err != nil {
+			continue // a directory, or the name of a unit
+		}
+
+		var env []string
+		from := Origin{From: "start command", Cwd: "/", Program: program, Complete: plain, Shell: true}
+		for k, before := range words[:i] {
+			switch {
+			case strings.HasPrefix(before, "ETCD_"):
+				env = append(env, before)
+			case k == 1 && words[0] == "cd":
+				from.Cwd = filepath.Join("/", before)
+				if _, err := os.Stat(from.Cwd); plain && errors.Is(err, fs.ErrNotExist) && !disk.IsInside(from.Cwd, dataDir) {
+					o.AddProblem("service", "the start command changes to a directory that is gone: %s",
+						safetext.Command("mkdir", "-p", from.Cwd))
+				}
+			case !slices.Contains([]string{"cd", "&", "exec", "nohup", "setsid"}, before):
+				from.Prepared = true
+			}
+		}
+		if !from.Prepared { // another program, such as sudo, may not pass it on
+			env = append(slices.DeleteFunc(os.Environ(), func(e string) bool { return !strings.HasPrefix(e, "ETCD_") }), env...)
+		}
+
+		args := shell.UntilEndOfCommand(words[i+1:])
+		if len(args) == 0 && len(env) == 0 {
+			return Forecast{}
+		}
+		o.addCommand(args, env, from, nameDir)
+		if keeper := procs.FindKeeper(dataDir); !from.Prepared && os.Geteuid() == 0 && !keeper.IsPrivileged() {
+			o.AddWarning("service", "the start command would run etcd as root, but %s belongs to user %d, who then cannot "+
+				"use it: run requorum as that user, or start etcd with runuser", dataDir, keeper.UID)
+		}
+		return o
+	}
+	return Forecast{}
+}

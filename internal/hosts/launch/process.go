@@ -1,0 +1,90 @@
+package launch
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/etcd/etcdflags"
+	"github.com/requorum/requorum/internal/hosts/procs"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/restore"
+)
+
+// FindServerProcesses returns the processes whose command line is that of an etcd server.
+func FindServerProcesses() ([]restore.Process, error) {
+	return procs.FindPrograms(func(argv []string) string {
+		if procs.IsEtcd(argv[0]) && etcdflags.IsServer(argv[1:]) {
+			return "is etcd"
+		}
+		return ""
+	})
+}
+
+// SettingsOf returns the settings of an etcd server that runs, and so has accepted them.
+func SettingsOf(p procs.Process) etcdflags.Settings {
+	if !etcdflags.IsServer(p.Argv[1:]) {
+		return nil
+	}
+	set, _ := etcdflags.Parse(p.Argv[1:], p.Env)
+	return set
+}
+
+// FlagsOfProcess returns the settings of an etcd process. Its config file may have changed since its start, so the
+// files that it has open decide about its directories.
+func FlagsOfProcess(proc procs.Process, nameDir DirNamer) *restore.Flags {
+	f, _ := FlagsOf(SettingsOf(proc), originOf(proc), nameDir) // it has read its file before
+
+	var data, wal string
+	procs.OpenFiles(proc.PID, func(_, target string) bool {
+		if dir, ok := strings.CutSuffix(target, "/member/snap/db"); ok {
+			data = dir
+		} else if strings.HasSuffix(target, ".wal") {
+			wal = filepath.Dir(target)
+		}
+		return data != "" && wal != ""
+	})
+
+	differs := func(open, named string) bool {
+		return f.DataDir != "" && open != "" && !disk.IsSameFile(proc.Root+open, named) &&
+			!disk.IsSameFile(proc.Root+open, proc.Root+named)
+	}
+	if data != "" && differs(data+"/member", f.DataDir+"/member") { // member can be a link
+		f.DataDir = nameDir(proc.Root, data)
+	}
+	if differs(wal, WALDirOf(f.DataDir, f.WALDir)) {
+		f.WALDir = ""
+		if differs(wal, WALDirOf(f.DataDir, "")) {
+			f.WALDir = nameDir(proc.Root, wal)
+		}
+	}
+	return f
+}
+
+// originOf returns where the settings of a process are found.
+func originOf(p procs.Process) Origin {
+	return Origin{From: fmt.Sprintf("process %d", p.PID), Complete: true, Defaults: true, Cwd: p.Cwd,
+		Program: p.Root + p.Program, Account: p.Account}
+}
+
+// OwnsNamedDirs reports whether the user of an etcd process owns the data dir and the WAL dir that it names.
+func OwnsNamedDirs(proc procs.Process) bool {
+	f := FlagsOfProcess(proc, AsFound)
+	return f.DataDir != "" && proc.Owns(proc.Path(f.DataDir)) && (f.WALDir == "" || proc.Owns(proc.Path(f.WALDir)))
+}
+
+// DropUnreadable removes the TLS files that an account cannot read from its settings, because init connects with them.
+func DropUnreadable(user procs.Account, f *restore.Flags) {
+	unreadable := func(file string) bool {
+		_, err := user.ReadFile(file)
+		return err != nil
+	}
+	f.TLSFiles = slices.DeleteFunc(f.TLSFiles, unreadable)
+	f.KeyPairs = slices.DeleteFunc(f.KeyPairs, func(p restore.KeyPair) bool {
+		return unreadable(p.Cert) || unreadable(p.Key)
+	})
+	if unreadable(f.ClientCA) {
+		f.ClientCA = ""
+	}
+}

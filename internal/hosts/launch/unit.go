@@ -1,0 +1,176 @@
+package launch
+
+import (
+	"cmp"
+	"context"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/hosts/procs"
+	"github.com/requorum/requorum/internal/hosts/systemctl"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/shell"
+)
+
+// OfUnit returns how a unit would start etcd, as systemd has loaded the unit.
+func OfUnit(ctx context.Context, manager systemctl.Client, unit string, nameDir DirNamer) (o Forecast) {
+	p, err := manager.Show(ctx, unit, "Id", "LoadState", "LoadError", "NeedDaemonReload", "UnitFileState", "BoundBy",
+		"ExecStart", "ExecStartPre", "Environment", "EnvironmentFiles", "BindPaths", "BindReadOnlyPaths",
+		"PassEnvironment", "UnsetEnvironment", "WorkingDirectory", "RootDirectory", "RootImage",
+		"User", "Group", "DynamicUser", "FragmentPath", "DropInPaths")
+	if err != nil {
+		o.AddProblem("service", "%v", err)
+		return o
+	}
+
+	switch load := p.Get("LoadState"); load {
+	case "loaded":
+	case "not-found":
+		o.AddProblem("service", "this machine has no unit %s: correct service.systemd of member %s", unit, manager.Member)
+		return o
+	case "masked":
+		o.AddProblem("service", "unit %s is masked, so it cannot be started: systemctl unmask %s", unit, unit)
+		return o
+	default:
+		o.AddProblem("service", "unit %s is %s %s: see systemctl status %s", unit, load, p.Get("LoadError"), unit)
+		return o
+	}
+
+	if p.Get("NeedDaemonReload") == "yes" {
+		o.AddProblem("service", "the files of unit %s were changed since systemd read them, so nobody knows how "+
+			"it would be started: systemctl daemon-reload", unit)
+	}
+	if p.Get("UnitFileState") == "transient" {
+		o.AddProblem("service", "unit %s is transient, so it is gone once it has stopped: give it a unit file", unit)
+	}
+	if state := p.Get("UnitFileState"); state == "disabled" || state == "enabled-runtime" {
+		o.AddWarning(decide.BootCheck, "unit %s is %s, so nothing starts it after a reboot: systemctl enable %[1]s",
+			unit, state)
+	}
+	if bound := p.Get("BoundBy"); bound != "" {
+		o.AddWarning("service", "%s are bound to %s: systemd stops them with it, and does not start them again",
+			bound, unit)
+	}
+	if err := unix.Access(systemctl.UnitDir, unix.W_OK|unix.X_OK); err != nil {
+		o.AddProblem("permissions", "%s cannot be written to: %v; run requorum as root, or with sudo", systemctl.UnitDir, err)
+	}
+
+	if p.Get("DynamicUser") != "yes" {
+		o.Owner = manager.OwnerOf(ctx, p.Get("User"), p.Get("Group"))
+	}
+	if p.Get("RootDirectory") == "" && p.Get("RootImage") == "" {
+		loadedUnit{unit, p, manager, nameDir}.addExecStart(ctx, &o)
+	}
+	return o
+}
+
+// A loadedUnit is a unit whose properties have been read.
+type loadedUnit struct {
+	name    string
+	shown   systemctl.Properties
+	manager systemctl.Client
+	nameDir DirNamer
+}
+
+// shownCommand matches a command as systemctl show writes it.
+var shownCommand = regexp.MustCompile(`path=(\S+) ; argv\[\]=(.*?) ; ignore_errors=`)
+
+// addExecStart adds the settings of the first command of the unit that runs etcd.
+func (u loadedUnit) addExecStart(ctx context.Context, o *Forecast) {
+	o.files = strings.Fields(u.shown.Get("FragmentPath") + " " + u.shown.Get("DropInPaths"))
+	env, isComplete := u.readEnvironment(ctx, o)
+
+	for _, line := range u.shown["ExecStart"] {
+		m := shownCommand.FindStringSubmatch(line)
+		if m == nil {
+			continue
+		}
+
+		words, _ := shell.SplitWords(env.Expand(m[2]))
+		words = append([]string{m[1]}, words[min(1, len(words)):]...)
+		o.Words = append(o.Words, words...)
+
+		call, found := findEtcdCall(words)
+		if found {
+			call.isHidden = call.isHidden || !isComplete
+			u.addCall(call, env, o)
+			return
+		}
+	}
+}
+
+// readEnvironment returns the environment of the unit's commands, and whether all of it is known. It adds the
+// environment files and their problems to the forecast.
+func (u loadedUnit) readEnvironment(ctx context.Context, o *Forecast) (env systemctl.Environment, isComplete bool) {
+	env = systemctl.Environment{}
+	all, _ := u.manager.Run(ctx, "show-environment") // without it, less is known
+	for line := range strings.Lines(all) {
+		if strings.HasPrefix(line, "ETCD_") { // every unit gets these
+			env.Add(strings.TrimSpace(line))
+		}
+	}
+	for _, e := range systemctl.SplitAssignments(u.shown.Get("Environment")) {
+		env.Add(e)
+	}
+
+	isComplete = u.shown.Get("PassEnvironment") == ""
+	for _, line := range u.shown["EnvironmentFiles"] {
+		pattern, optional := systemctl.ParseFileSetting(line)
+		files, err := filepath.Glob(pattern)
+		if err == nil && len(files) == 0 && !optional {
+			o.AddProblem("service", "%s, which unit %s reads its environment from, is not there: it would not start",
+				pattern, u.name)
+		}
+
+		o.files = append(o.files, files...)
+		for _, file := range files {
+			data, err := disk.ReadFile(file)
+			if err != nil {
+				isComplete = false
+				o.AddWarning("service", "the environment of unit %s: %v", u.name, err)
+				continue
+			}
+			for _, e := range systemctl.ParseEnvironmentFile(string(data)) {
+				env.Add(e)
+			}
+		}
+	}
+
+	for _, unset := range systemctl.SplitAssignments(u.shown.Get("UnsetEnvironment")) {
+		name, value, hasValue := strings.Cut(unset, "=")
+		if !hasValue || env[name] == value {
+			delete(env, name)
+		}
+	}
+	return env, isComplete
+}
+
+// addCall adds the settings that a unit's command gives to etcd.
+func (u loadedUnit) addCall(call etcdCall, env systemctl.Environment, o *Forecast) {
+	for _, assignment := range call.env {
+		env.Add(assignment)
+	}
+	cwd := cmp.Or(call.dir, strings.TrimPrefix(u.shown.Get("WorkingDirectory"), "!"), "/")
+	if !filepath.IsAbs(cwd) { // such as a user's home
+		cwd = ""
+	}
+
+	// A wrapper may install the program, or find it elsewhere.
+	program := env.FindProgram(call.program, cwd)
+	hasFixedPath := !call.isHidden && filepath.IsAbs(call.program)
+	mustExist := !call.isWrapped || hasFixedPath
+	if program == "" && mustExist {
+		o.AddProblem("service", "unit %s starts %s, which is not there", u.name, call.program)
+	}
+
+	complete := !call.isHidden && call.isPlain() && isEtcdBinary(procs.Account{}, program) // a script can set anything
+	o.addCommand(call.args, env.List(), Origin{
+		From: "unit " + u.name, Program: cmp.Or(program, call.program), Cwd: cwd, HostPath: u.shown.BoundPaths(),
+		Complete: complete, Defaults: complete, Shell: !call.isPlain(),
+		Prepared: call.isWrapped || len(u.shown["ExecStartPre"]) > 0 || len(u.shown["ExecStart"]) > 1,
+	}, u.nameDir)
+}

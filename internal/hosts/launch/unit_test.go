@@ -1,0 +1,181 @@
+package launch
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/hosts/procs"
+	"github.com/requorum/requorum/internal/hosts/systemctl"
+	"github.com/requorum/requorum/restore"
+)
+
+// systemctlText is what systemctl show prints for a unit, with the values that a test gives; %s is a directory of the
+// test.
+const systemctlText = `Id=etcd.service
+LoadState=loaded
+NeedDaemonReload=no
+UnitFileState=enabled
+BoundBy=
+PassEnvironment=
+WorkingDirectory=
+RootDirectory=
+RootImage=
+User=
+Group=
+DynamicUser=no
+`
+
+// How a unit would start etcd is read from its command, its environment and its environment files, as systemd expands
+// them.
+func TestUnitSettings(t *testing.T) {
+	dir := t.TempDir()
+	program := filepath.Join(dir, "etcd")
+	files := map[string]string{
+		program: etcdMain,
+		filepath.Join(dir, "default"): "# settings\n; " +
+			"more\nETCD_NAME=file\nETCD_DATA_DIR=\"/var/lib/file\"\nDAEMON_ARGS=\"--enable-pprof \\\n " +
+			" --wal-dir=/wal\"\n" +
+			"ETCD_LISTEN_PEER_URLS='https://10.0.0.1:2380'\nETCD_QUOTA_BACKEND_BYTES=8589934592\nnot an assignment\n",
+	}
+	for path, text := range files {
+		if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const rest = " ; ignore_errors=no ; start_time=[n/a] ; stop_time=[n/a] ; pid=0 ; code=(null) ; status=0/0 }\n"
+	for _, c := range []struct {
+		name, text string
+		want       restore.Flags
+	}{
+		{"flags", "ExecStart={ path=" + program + " ; argv[]=" + program + " --name a --data-dir=/d " +
+			"--force-new-cluster" +
+			rest,
+			restore.Flags{Name: "a", DataDir: "/d", ForceNewCluster: true, Complete: true}},
+		{"etcd's own defaults", "WorkingDirectory=/var/lib/etcd\nExecStart={ path=" + program + " ; argv[]=" +
+			program + rest,
+			restore.Flags{Name: "default", DataDir: "/var/lib/etcd/default.etcd", Complete: true}},
+		{"environment", "Environment=ETCD_NAME=e \"ETCD_DATA_DIR=/a b\" \"X=\\\"q\\\"\"\nExecStart={ path=" + program +
+			" ; argv[]=" + program + rest,
+			restore.Flags{Name: "e", DataDir: "/a b", Complete: true}},
+		{"a file goes before the unit's environment",
+			"Environment=ETCD_NAME=e ETCD_DATA_DIR=/e\nEnvironmentFiles=" + dir +
+				"/missing (ignore_errors=yes)\nEnvironmentFiles=" + dir + "/default (ignore_errors=no)\n" +
+				"ExecStart={ path=" + program + " ; argv[]=" + program + " $DAEMON_ARGS" + rest,
+			restore.Flags{Name: "file", DataDir: "/var/lib/file", WALDir: "/wal",
+				ListenPeer: []string{"https://10.0.0.1:2380"},
+				QuotaBytes: 8 << 30, Complete: true}},
+		{"a shell, as Red Hat has it", "EnvironmentFiles=" + dir + "/default (ignore_errors=no)\nExecStart={ " +
+			"path=/bin/bash ; argv[]=/bin/bash -c GOMAXPROCS=$(nproc) " + program +
+			rest,
+			restore.Flags{Name: "file", DataDir: "/var/lib/file", ListenPeer: []string{"https://10.0.0.1:2380"},
+				QuotaBytes: 8 << 30, Complete: true}},
+		{"a dollar sign and an unset variable", "ExecStart={ path=" + program + " ; argv[]=" + program +
+			" --name ${NOTHING}a$$b --data-dir /d" + rest,
+			restore.Flags{DataDir: "/d"}},
+		{"a variable of systemd", "ExecStart={ path=" + program + " ; argv[]=" + program +
+			" --data-dir ${STATE_DIRECTORY} --name a" + rest, restore.Flags{Name: "a"}},
+		{"variables that are unset, or set by env", "Environment=ETCD_NAME=a\nUnsetEnvironment=ETCD_NAME\n" +
+			"ExecStart={ path=/usr/bin/env ; argv[]=/usr/bin/env ETCD_DATA_DIR=/d " + program + rest,
+			restore.Flags{Name: "default", DataDir: "/d", Complete: true}},
+		{"the environment of systemd", "ETCD_NAME=all\nExecStart={ path=" + program + " ; argv[]=" + program +
+			" --data-dir /d" + rest, restore.Flags{Name: "all", DataDir: "/d", Complete: true}},
+		{"bind mounts", "BindPaths=/srv:/var:rbind -/srv/e:/var/lib/etcd\nExecStart={ path=" + program + " ; argv[]=" +
+			program + " --name a --data-dir /var/lib/etcd --wal-dir /var/wal" + rest,
+			restore.Flags{Name: "a", DataDir: "/srv/e", WALDir: "/srv/wal", Complete: true}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			show(t, systemctlText+c.text)
+			c.want.From, c.want.Program = "unit etcd.service", program
+			o := OfUnit(t.Context(), systemctl.Client{}, "etcd.service", AsFound)
+			if o.Flags == nil || !reflect.DeepEqual(*o.Flags, c.want) {
+				t.Errorf("%+v\nwant %+v", o.Flags, c.want)
+			}
+			if o.Owner == nil || o.Owner.UID != 0 {
+				t.Errorf("a unit without User= runs as %+v", o.Owner)
+			}
+			for _, p := range o.Problems {
+				if p.Check != "permissions" { // this machine need not have systemd
+					t.Errorf("%+v", p)
+				}
+			}
+		})
+	}
+	for name, text := range map[string]string{
+		"a container": "ExecStart={ path=/usr/bin/docker ; argv[]=/usr/bin/docker run -v /var/lib/etcd:/data etcd " +
+			"--data-dir /data" + rest,
+		"a chroot": "RootDirectory=/srv\nExecStart={ path=" + program + " ; argv[]=" + program +
+			" --data-dir /d" + rest,
+		"a script": "ExecStart={ path=/opt/run ; argv[]=/opt/run etcdish" + rest,
+	} {
+		show(t, systemctlText+text)
+		if o := OfUnit(t.Context(), systemctl.Client{}, "etcd.service", AsFound); o.Flags != nil {
+			t.Errorf("%s: flags that mean something else are taken for etcd's: %+v", name, o.Flags)
+		}
+	}
+}
+
+// What would keep a unit from being started is found before anything is stopped.
+func TestUnitProblems(t *testing.T) {
+	dir := t.TempDir()
+	for _, c := range []struct {
+		name, from, to string
+		warn           bool
+	}{
+		{"no unit", "LoadState=loaded", "LoadState=not-found", false},
+		{"is masked", "LoadState=loaded", "LoadState=masked", false},
+		{"is bad-setting", "LoadState=loaded", "LoadState=bad-setting", false},
+		{"daemon-reload", "NeedDaemonReload=no", "NeedDaemonReload=yes", false},
+		{"is disabled", "UnitFileState=enabled", "UnitFileState=disabled", true},
+		{"patroni.service are bound", "BoundBy=", "BoundBy=patroni.service", true},
+		{"is not there: it would not start", "BoundBy=", "EnvironmentFiles=" + dir +
+			"/missing (ignore_errors=no)", false},
+		{"starts " + dir + "/etcd, which is not there", "BoundBy=", "ExecStart={ path=" + dir +
+			"/etcd ; argv[]=" + dir +
+			"/etcd --name a ; ignore_errors=no }", false},
+	} {
+		show(t, strings.Replace(systemctlText, c.from, c.to, 1))
+		o := OfUnit(t.Context(), systemctl.Client{}, "etcd.service", AsFound)
+		if !slices.ContainsFunc(o.Problems, func(p restore.Problem) bool {
+			return strings.Contains(p.Detail, c.name) &&
+				p.Warn == c.warn
+		}) {
+			t.Errorf("%s: %+v", c.to, o.Problems)
+		}
+	}
+}
+
+func TestUnknownFlagNamesItsFile(t *testing.T) {
+	program := etcdtest.Binary(t, "etcd", etcdtest.Latest)
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"unit":    "[Service]\nExecStart=" + program + " $ARGS\n",
+		"default": "ARGS=\"--name a --enable-v2=true\"\n",
+		"later":   "# ARGS=--enable-v2\nOTHER=--enable-v2-too\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	show(t, "Id=etcd.service\nLoadState=loaded\nFragmentPath="+dir+"/unit\n"+
+		"EnvironmentFiles="+dir+"/default (ignore_errors=no)\nEnvironmentFiles="+dir+"/later (ignore_errors=no)\n"+
+		"ExecStart={ path="+program+" ; argv[]="+program+" $ARGS ; ignore_errors=no }\n")
+	forecast := OfUnit(t.Context(), systemctl.Client{}, "etcd.service", AsFound)
+	problems := forecast.AskFlags(t.Context(), procs.Account{})
+	if len(problems) != 1 || !strings.HasSuffix(problems[0].Detail, " has it from "+dir+"/default") {
+		t.Errorf("the problems are %+v", problems)
+	}
+}
+
+// show puts a systemctl into the PATH that answers every call with a text.
+func show(t *testing.T, text string) {
+	t.Helper()
+	dir := t.TempDir()
+	etcdtest.WriteScript(t, filepath.Join(dir, "systemctl"), "#!/bin/sh\nprintf %s \"$SHOWN\"\n")
+	t.Setenv("SHOWN", text)
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+}

@@ -1,0 +1,46 @@
+package procs
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// A Process is what another process shows of itself. Fields that this process may not read are empty.
+type Process struct {
+	Account
+	PID          int
+	Argv, Env    []string
+	Cwd, Program string // as the process sees them
+}
+
+// Read returns a process if its user is root, is the user of this process, or owns the data dir. owns decides
+// the last; nil means that there is no data dir. ok is also false for a setuid program and a process that has ended.
+func Read(pid int, owns func(Process) bool) (_ Process, ok bool) {
+	p, ok := readUnchecked(pid)
+	if !ok || !p.IsPrivileged() && (owns == nil || !owns(p)) {
+		return Process{}, false
+	}
+	return p, true
+}
+
+// Path returns the path on this machine of a path of the process.
+func (p Process) Path(name string) string {
+	if !filepath.IsAbs(name) {
+		name = filepath.Join(p.Cwd, name)
+	}
+	return p.Root + filepath.Clean(name)
+}
+
+// ParentOf returns the parent of a process, or 0.
+func ParentOf(pid int) int {
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
+	if len(fields) < 2 {
+		return 0
+	}
+	parent, _ := strconv.Atoi(fields[1])
+	return parent
+}

@@ -1,0 +1,2 @@
+// Package systemctl runs the programs of systemd, and parses what they print about a unit.
+package systemctl
