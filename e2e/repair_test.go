@@ -38,7 +38,7 @@ func TestRepairWithoutTerminal(t *testing.T) {
 	if _, err := s.Client(t).Delete(t.Context(), "/data/", clientv3.WithPrefix()); err != nil {
 		t.Fatal(err)
 	}
-	var report struct{ Causes []diagnosis.Cause }
+	var report struct{ Causes []diagnosis.CauseReport }
 	r := s.run("repair", "--yes", "-o", "json").Exits(t, command.ExitRefused)
 	if r.Decode(t, &report); len(report.Causes) != 1 || report.Causes[0].Kind != diagnosis.Deletion || len(s.rows()) > 0 {
 		t.Fatalf("the deletion must be named, and stay: %s", r)
@@ -69,7 +69,8 @@ func TestRepairWithoutTheDatabaseFile(t *testing.T) {
 	s.writeRows(41, 50, "two")
 	want = loseDatabase()
 	s.run("repair", "--yes").Exits(t, command.ExitVerify, "--from survivor:etcd1")
-	r := s.run("repair", "--yes", "--from", "survivor:etcd1").Exits(t, command.ExitOK, "and its raft log")
+	r := s.run("repair", "--yes", "--from", "survivor:etcd1").Exits(t, command.ExitOK, "and its raft log",
+		"Repair: restore; this rebuilds the cluster from the disk of etcd1")
 	etcdtest.MustEqual(t, want, s.rows())
 	if text := r.String(); strings.Contains(text, "could be read") || strings.Contains(text, "cannot be read") {
 		t.Errorf("the log that was applied is called unreadable: %s", r)

@@ -75,13 +75,22 @@ func (r *call) resumeCommand(plan Plan) string {
 
 // resumedBy returns the command that resumes the plan, for the cluster of a request.
 func (p Plan) resumedBy(q decide.Request) advice.Command {
+	action, member := p.finishingAction()
+	if action == decide.ReplaceMember {
+		return q.Command(string(action), member)
+	}
+	return q.Command(string(action))
+}
+
+// finishingAction returns the action that finishes the run of a plan, and the member if that is a replacement.
+func (p Plan) finishingAction() (_ decide.Action, member string) {
 	switch {
 	case p.Kind == PlanRollback || p.Abandoned:
-		return q.Command("rollback")
+		return decide.Rollback, ""
 	case p.Kind == PlanReplace:
-		return q.Command("replace-member", p.Replace.Member)
+		return decide.ReplaceMember, p.Replace.Member
 	}
-	return q.Command("restore")
+	return decide.Restore, ""
 }
 
 // unfinishedError is the error of a command that cannot begin because of an unfinished run.

@@ -205,7 +205,9 @@ func describeOpenRun(cluster string, states map[string]State) *decide.OpenRun {
 		journaled[name] = s
 	}
 	isLost := func(name string) bool { return slices.Contains(last.Plan.Lost, name) }
-	return &decide.OpenRun{ID: last.Plan.Run, Resume: last.Plan.resumedBy(decide.Request{Cluster: cluster}),
+	action, member := last.Plan.finishingAction()
+	return &decide.OpenRun{ID: last.Plan.Run, Action: action, Member: member,
+		Resume:  last.Plan.resumedBy(decide.Request{Cluster: cluster}),
 		Members: slices.DeleteFunc(last.Plan.memberNames(), isLost), IsOpened: last.Plan.opened(journaled),
 		IsNeedless: last.Plan.Live != nil && !last.Plan.Abandoned && !slices.ContainsFunc(last.Members, isExchanged)}
 }

@@ -148,13 +148,20 @@ func (w *world) compareWithModel(state model.State) {
 type outcome struct {
 	members        []repair.Seen
 	questions      []string
-	remedies, left []diagnosis.Cause
+	remedies, left []diagnosis.CauseReport
 	code           int
 }
 
 // expectOutcome returns the outcome of a call in the model, with the exit code that the manual promises.
 func expectOutcome(c model.Call) outcome {
-	o := outcome{members: c.Seen, questions: slices.Collect(maps.Keys(c.Answers)), remedies: c.Remedies, left: c.Causes}
+	o := outcome{members: c.Seen, questions: slices.Collect(maps.Keys(c.Answers))}
+	for _, cause := range c.Remedies {
+		o.remedies = append(o.remedies, cause.Report())
+	}
+	for _, cause := range c.Causes {
+		o.left = append(o.left, cause.Report())
+	}
+
 	switch {
 	case errors.Is(c.Err, model.ErrNothing):
 		o.code = command.ExitNothing
@@ -180,8 +187,8 @@ func expectOutcome(c model.Call) outcome {
 func (o *outcome) read(t *testing.T, r command.Result) {
 	var report struct {
 		Members []repair.Seen
-		Steps   []struct{ Cause diagnosis.Cause }
-		Causes  []diagnosis.Cause
+		Steps   []struct{ Cause diagnosis.CauseReport }
+		Causes  []diagnosis.CauseReport
 	}
 	r.Decode(t, &report)
 	o.members, o.left, o.code = report.Members, report.Causes, r.Code

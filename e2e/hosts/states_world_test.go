@@ -198,7 +198,7 @@ func zeroPages(t *testing.T, path, text string) {
 }
 
 // doTasks removes the causes that the person of the model removes.
-func (w *world) doTasks(causes []diagnosis.Cause) {
+func (w *world) doTasks(causes []diagnosis.CauseReport) {
 	for _, c := range causes {
 		for _, name := range c.Members {
 			switch c.Kind {

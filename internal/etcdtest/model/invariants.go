@@ -3,7 +3,6 @@ package model
 import (
 	"slices"
 
-	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/history/holdings"
 	"github.com/requorum/requorum/internal/history/lineage"
@@ -36,7 +35,9 @@ func (w *World) onlyOn(names []string) []write {
 	return without(w.onDisks(), others.onDisks())
 }
 
-func losesNothing(c diagnosis.Cause) bool { return c.Remedy != nil && c.Remedy.Loses == "nothing" }
+func losesNothing(c diagnosis.Cause) bool {
+	return c.Remedy != nil && c.Remedy.Loses == diagnosis.NoLoss
+}
 
 // checkLoss checks invariant 1 after a remedy.
 func (p *Play) checkLoss(before *World, c diagnosis.Cause) {
@@ -155,12 +156,12 @@ func (p *Play) checkEconomy(d diagnosis.Diagnosis, known repair.Known) {
 		switch {
 		case c.Remedy == nil || w.unfinished != nil:
 		case c.Kind != diagnosis.Stopped && isRefused:
-			p.violate(4, "%s is proposed while a member refuses the login", c.Remedy.Command)
-		case c.Remedy.If == "" && c.Remedy.Command.Verb != string(decide.Restore):
+			p.violate(4, "%s is proposed while a member refuses the login", c.Remedy.Command())
+		case c.Remedy.Condition == "" && c.Remedy.Action != diagnosis.Restore:
 		case w.leader() == nil && w.canStartWithoutLoss(known):
-			p.violate(4, "a start loses nothing, and the remedy is %s %s", c.Remedy.Intro(), c.Remedy.Command)
+			p.violate(4, "a start loses nothing, and the remedy is %s %s", c.Remedy.Choice().Intro(), c.Remedy.Command())
 		case w.leader() != nil && w.canRejoinWithoutLoss(c):
-			p.violate(4, "a replacement loses nothing, and the remedy is %s %s", c.Remedy.Intro(), c.Remedy.Command)
+			p.violate(4, "a replacement loses nothing, and the remedy is %s %s", c.Remedy.Choice().Intro(), c.Remedy.Command())
 		}
 	}
 }

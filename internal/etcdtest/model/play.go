@@ -69,10 +69,10 @@ func (p *Play) Repair(ctx context.Context) (repair.Result, error) {
 		},
 		Show: func(c diagnosis.Cause) {
 			shown, p.isAsked = c, false
-			p.tell("%s: %s: %s %s", c.Kind, c.What, c.Remedy.Intro(), c.Remedy.Command)
+			p.tell("%s: %s: %s %s", c.Kind, c.What, c.Remedy.Choice().Intro(), c.Remedy.Command())
 		},
 		Ask: func(_ context.Context, condition string) (bool, error) {
-			p.isAsked = p.World.isTrue(shown, p.gone)
+			p.isAsked = p.World.isTrue(shown)
 			if p.isAsked && shown.Kind == diagnosis.TwoClusters { // it asks about all members of the old cluster
 				p.waived = append(p.waived, p.World.onlyOn(shown.Members)...)
 			}
@@ -81,9 +81,9 @@ func (p *Play) Repair(ctx context.Context) (repair.Result, error) {
 			return p.isAsked, nil
 		},
 		CheckGone: func(context.Context, []string) error { return nil },
-		Apply: func(_ context.Context, c diagnosis.Cause, known repair.Known) (map[string]string, error) {
+		Apply: func(_ context.Context, c diagnosis.Cause, _ repair.Known) (map[string]string, error) {
 			call.Remedies = append(call.Remedies, c)
-			return p.apply(c, known)
+			return p.apply(c)
 		},
 		Wait: func(context.Context) error { return nil },
 	}.Run(ctx)
@@ -97,13 +97,13 @@ func (p *Play) Repair(ctx context.Context) (repair.Result, error) {
 
 // isTrue answers the question about a remedy. No one gives up a write that some other choice keeps, and everyone gives
 // up what was written to a cluster that went back, or that a restore had replaced.
-func (w *World) isTrue(c diagnosis.Cause, gone []string) bool {
+func (w *World) isTrue(c diagnosis.Cause) bool {
 	switch c.Kind {
 	case diagnosis.Unreachable, diagnosis.GoneBack, diagnosis.TwoClusters, diagnosis.Removed:
 		return true
 	}
 	after := w.clone()
-	if _, err := after.apply(c, gone); !hasActed(err) {
+	if _, err := after.apply(c); !hasActed(err) {
 		return true // the command asks again
 	}
 	isBehindQueue := w.queued != nil && w.leader() == nil && len(after.lacks(w.queued.writes())) > 0
@@ -113,14 +113,14 @@ func (w *World) isTrue(c diagnosis.Cause, gone []string) bool {
 // hasActed reports whether a remedy that ends with this error has changed the members as planned.
 func hasActed(err error) bool { return err == nil || errors.Is(err, ErrUnproven) }
 
-func (p *Play) apply(c diagnosis.Cause, known repair.Known) (map[string]string, error) {
+func (p *Play) apply(c diagnosis.Cause) (map[string]string, error) {
 	if p.FailsOnce {
 		p.FailsOnce = false
 		p.World.fail(c)
 		return nil, errFailed
 	}
 	before := p.World.clone()
-	started, err := p.World.apply(c, known.Gone)
+	started, err := p.World.apply(c)
 	if hasActed(err) && c.Kind != diagnosis.Unfinished { // its run has asked before
 		p.checkLoss(before, c)
 	}

@@ -20,23 +20,25 @@ var (
 	ErrUnproven = errors.New("the restored cluster cannot be proven")
 )
 
-// apply carries out a remedy while some members are given up. It returns the members that it has tried to start.
-func (w *World) apply(c diagnosis.Cause, gone []string) (started map[string]string, err error) {
-	command := c.Remedy.Command
+// apply carries out a remedy. It returns the members that it has tried to start.
+func (w *World) apply(c diagnosis.Cause) (started map[string]string, err error) {
+	remedy := *c.Remedy
 	if c.Kind == diagnosis.Unfinished {
 		w.unfinished = nil
 	}
 	switch {
 	case c.Kind == diagnosis.Unfinished && w.isUnproven:
-		return nil, w.prove(command)
-	case c.Kind == diagnosis.Stopped:
+		return nil, w.prove()
+	case remedy.Action == diagnosis.StartMembers:
 		return w.start(c.Members), nil
-	case command.Verb == string(decide.ReplaceMember):
-		return nil, w.replace(w.member(command.Args[1]))
-	case command.Verb == string(decide.Restore):
-		return nil, w.restore(command, gone)
+	case remedy.Action == diagnosis.ReplaceMember:
+		return nil, w.replace(w.member(remedy.Member))
+	case remedy.Action == diagnosis.Restore && remedy.Purpose == diagnosis.ToFinishRun:
+		return nil, w.restore(w.interrupted, remedy.Gone)
+	case remedy.Action == diagnosis.Restore:
+		return nil, w.restore(remedy.Command(), remedy.Gone)
 	}
-	return nil, fmt.Errorf("the model cannot run %s", command)
+	return nil, fmt.Errorf("the model cannot run %s", remedy.Command())
 }
 
 func (w *World) start(names []string) map[string]string {
@@ -93,7 +95,7 @@ func (w *World) restore(command advice.Command, gone []string) error {
 		*m = member{name: m.name, disk: found(cluster, voters, append(source.writes(), 0)), runs: true, refuses: m.refuses}
 	}
 	w.settle()
-	return w.prove(command)
+	return w.prove()
 }
 
 // namedSource returns the source that the command of a restore names, or nil.
@@ -110,9 +112,9 @@ func (w *World) namedSource(command advice.Command) *disk {
 }
 
 // prove ends a restore with a backup, if every member answers.
-func (w *World) prove(command advice.Command) error {
+func (w *World) prove() error {
 	if w.isUnproven = slices.ContainsFunc(w.members, (*member).isRefusing); w.isUnproven {
-		w.unfinished = &decide.OpenRun{ID: "r1", Resume: command}
+		w.unfinished = &decide.OpenRun{ID: "r1", Action: decide.Restore}
 		return ErrUnproven
 	}
 	if w.store != StoreAway && w.store != StoreQueued { // the backup also lands in a mount point
@@ -166,9 +168,10 @@ func (w *World) fail(c diagnosis.Cause) {
 	if c.Kind == diagnosis.Stopped {
 		return
 	}
-	w.unfinished = &decide.OpenRun{ID: "r1", Resume: c.Remedy.Command}
+	w.unfinished = &decide.OpenRun{ID: "r1", Action: decide.Action(c.Remedy.Action), Member: c.Remedy.Member}
+	w.interrupted = c.Remedy.Command()
 	for _, m := range w.members {
-		if c.Remedy.Command.Verb == string(decide.Restore) || m.name == c.Remedy.Command.Args[1] {
+		if c.Remedy.Action == diagnosis.Restore || m.name == c.Remedy.Member {
 			m.stop()
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/fatal"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // A member is one machine.
@@ -42,8 +43,9 @@ type World struct {
 	hasOverwritten bool
 	writes         write // the number of the last one
 	// unfinished is a run that has failed, or nil.
-	unfinished *decide.OpenRun
-	isUnproven bool // that run lacks only its proof
+	unfinished  *decide.OpenRun
+	interrupted advice.Command // that has begun the unfinished run, whose plan keeps its flags
+	isUnproven  bool           // that run lacks only its proof
 }
 
 // New returns the world of a state.

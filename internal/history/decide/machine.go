@@ -43,7 +43,9 @@ type Machine struct {
 // An OpenRun is a run that the hosts remember as unfinished.
 type OpenRun struct {
 	ID     string
-	Resume advice.Command
+	Action Action         // that finishes the run
+	Member string         // for ReplaceMember; else ""
+	Resume advice.Command // Action and Member as a command, for programs that import package restore
 	// IsNeedless means that the run is a live drill that has changed no data. It is no reason to stop a cluster.
 	IsNeedless bool
 

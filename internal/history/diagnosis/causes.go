@@ -45,25 +45,20 @@ const (
 
 // A Cause is one reason why a cluster is not healthy.
 type Cause struct {
-	Kind    Kind     `json:"kind"`
-	Members []string `json:"members,omitempty"`
-	What    string   `json:"what"`
-	// Remedy is what repair does, or nil if only a person can help. Only a person can answer its condition.
-	Remedy *advice.Choice `json:"remedy,omitempty"`
+	Kind    Kind
+	Members []string
+	What    string
+	// Remedy is what repair does, or nil if only a person can help.
+	Remedy *Remedy
 	// Otherwise is what a person can do without the remedy.
-	Otherwise []advice.Choice `json:"otherwise,omitempty"`
+	Otherwise []advice.Choice
 
 	// IsOfQuorum reports that the cause is why no member serves, and is not about its members alone.
-	IsOfQuorum bool `json:"-"`
+	IsOfQuorum bool
 }
 
 // Choices returns the remedy and its alternatives.
-func (c Cause) Choices() []advice.Choice {
-	if c.Remedy == nil {
-		return slices.Clone(c.Otherwise)
-	}
-	return append([]advice.Choice{*c.Remedy}, c.Otherwise...)
-}
+func (c Cause) Choices() []advice.Choice { return c.Report().Choices() }
 
 // A Diagnosis is what follows from the facts.
 type Diagnosis struct {

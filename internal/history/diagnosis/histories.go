@@ -31,8 +31,8 @@ func (c *cluster) findTwoClusters() []Cause {
 		return []Cause{{Kind: TwoClusters, Members: old,
 			What: "two clusters serve: a restore has built the one on " + list(restored) + ", and the old one runs on " +
 				list(old),
-			Remedy: new(c.replaceHealthy(old[0]).OnlyIf("no one needs what only " + list(old) + " have").
-				Losing(writesOfOldCluster)),
+			Remedy: new(c.replaceHealthy(old[0]).onlyIf("no one needs what only " + list(old) + " have").
+				losing(writesOfOldCluster)),
 			Otherwise: c.byHand("stop etcd on " + list(old) + " now, so that no client writes there")}}
 	case len(old) > 0 && c.WentBack == nil:
 		return []Cause{{Kind: TwoClusters, Members: old,
@@ -69,25 +69,43 @@ func (c *cluster) findGoneBack() []Cause {
 	if back == nil {
 		return nil
 	}
+
 	found := Cause{Kind: GoneBack, What: back.What}
-	compare := c.run("restore").Noting("compares the disks with the backup, and names the best source")
-	choices := []advice.Choice{back.Restore, back.Accept}
-	switch isAnyDown := slices.ContainsFunc(c.Members, func(m Member) bool { return m.Answer != Serves }); {
-	case c.Diverged != nil:
+	if c.Diverged != nil {
 		found.What += "; the members differ, so the backup may be of a damaged one"
 		found.Otherwise = append([]advice.Choice{c.run("diff", back.Backup).Noting("shows what differs")},
 			append(c.offerServingData(back), back.Accept)...)
 		return []Cause{found}
-	case isAnyDown && len(c.WaysBack) > 0:
-		choices = c.WaysBack
-	case isAnyDown:
-		choices = []advice.Choice{compare, back.Accept}
 	}
-	if first := choices[0]; first.Command.Verb == string(decide.Restore) && first.First == "" {
-		found.Remedy, choices = new(first.OnlyIf("etcd has lost data by accident")), choices[1:]
+
+	found.Remedy, found.Otherwise = c.chooseWayBack()
+	if found.Remedy != nil {
+		found.Remedy.Condition = "etcd has lost data by accident"
 	}
-	found.Otherwise = choices
 	return c.waitForMachines(found)
+}
+
+// chooseWayBack returns the restore for a cluster that went back, and its alternatives. The restore is nil if a person
+// must do something else first.
+func (c *cluster) chooseWayBack() (restore *Remedy, otherwise []advice.Choice) {
+	accept := []advice.Choice{c.WentBack.Accept}
+	isAnyDown := slices.ContainsFunc(c.Members, func(m Member) bool { return m.Answer != Serves })
+	if !isAnyDown {
+		return new(c.adoptOffer(Restore, c.WentBack.Restore)), accept
+	}
+
+	areDisksCompared := len(c.WaysBack) > 0
+	if !areDisksCompared {
+		return &Remedy{Action: Restore, Purpose: ToCompareDisks, Cluster: c.Cluster}, accept
+	}
+
+	// Package decide can offer another command before any restore, or a step by hand.
+	best := c.WaysBack[0]
+	isPlainRestore := Action(best.Command.Verb) == Restore && best.First == ""
+	if !isPlainRestore {
+		return nil, c.WaysBack
+	}
+	return new(c.adoptOffer(Restore, best)), c.WaysBack[1:]
 }
 
 // waitForMachines holds back the restore of a cause until every machine can take part in it, or is given up.
@@ -133,7 +151,7 @@ func (c *cluster) findDivergence() []Cause {
 		return []Cause{{Kind: Diverged, What: d.String(), Otherwise: choices}}
 	}
 	return []Cause{{Kind: Diverged, Members: d.Outvoted, What: d.String(),
-		Remedy: new(c.replaceHealthy(d.Outvoted[0]).OnlyIf("the data of the majority is right"))}}
+		Remedy: new(c.replaceHealthy(d.Outvoted[0]).onlyIf("the data of the majority is right"))}}
 }
 
 // findCorruptAlarm finds an alarm for which no difference is left. Only all members together can prove that.
@@ -143,7 +161,7 @@ func (c *cluster) findCorruptAlarm() []Cause {
 	}
 	found := Cause{Kind: Corrupt,
 		What:   "a CORRUPT alarm stops all writes, and no difference between the members was found",
-		Remedy: new(c.run("repair").Noting("ends the alarm if all members have the same hash"))}
+		Remedy: &Remedy{Action: EndAlarm, Cluster: c.Cluster}}
 	if down := c.membersWith(func(m Member) bool { return m.Answer != Serves }); len(down) > 0 {
 		found.Remedy, found.Otherwise = nil, c.byHand("bring back "+list(down)+", so that all members can be compared")
 	}

@@ -13,14 +13,13 @@ func (c *cluster) findNoSpace() []Cause {
 		return nil
 	}
 	return []Cause{{Kind: NoSpace, What: "the database has reached its quota (NOSPACE), so the cluster takes no writes",
-		Remedy: new(c.run("defrag").With(advice.Switch("--compact")).
-			Noting("takes a backup, and frees the space of old revisions"))}}
+		Remedy: &Remedy{Action: Defrag, Cluster: c.Cluster}}}
 }
 
 func (c *cluster) findDeletion() []Cause {
 	if c.Missing > 0 {
 		return []Cause{{Kind: Deletion, What: fmt.Sprintf("the cluster has %d keys fewer than its stored state", c.Missing),
-			Remedy: new(c.run("backup").Noting("finds out which keys were deleted, and when"))}}
+			Remedy: &Remedy{Action: Backup, Cluster: c.Cluster}}}
 	}
 	d := c.Deletion
 	if d == nil {
@@ -34,6 +33,8 @@ func (c *cluster) findDeletion() []Cause {
 			c.run("kube log").OnlyIf(mistake).Noting("shows the deleted objects, for kube undelete"))
 		return []Cause{found}
 	}
-	found.Remedy = new(d.Undo(decide.Request{Cluster: c.Cluster}).OnlyIf(mistake))
+
+	undo := d.Undo(decide.Request{Cluster: c.Cluster})
+	found.Remedy = new(c.adoptOffer(RestoreKeys, undo).onlyIf(mistake))
 	return []Cause{found}
 }

@@ -3,8 +3,6 @@ package diagnosis
 import (
 	"cmp"
 	"slices"
-
-	"github.com/requorum/requorum/internal/history/decide"
 )
 
 // This file has what follows from members without a vote.
@@ -28,19 +26,18 @@ func (c *cluster) findIdleLearners() (causes []Cause) {
 
 // mindLearners adds to a cause what learners mean for a replacement: it promotes one, and etcd limits their number.
 func (c *cluster) mindLearners(cause Cause) Cause {
-	if cause.Kind == Unfinished || cause.Remedy == nil || cause.Remedy.Command.Verb != string(decide.ReplaceMember) {
+	remedy := cause.Remedy
+	beginsReplacement := remedy != nil && remedy.Action == ReplaceMember && remedy.Purpose != ToFinishRun
+	if !beginsReplacement {
 		return cause
 	}
+
 	for _, l := range c.Learners {
-		if l.Name != cause.Remedy.Command.Args[1] {
+		if l.Name == remedy.Member {
+			cause.Remedy = new(remedy.onlyIf("the learner " + l.Name + " is to become a voter"))
+		} else {
 			cause.What += "; the cluster has the learner " + cmp.Or(l.Name, "at "+l.PeerURLs)
-			continue
 		}
-		condition := "the learner " + l.Name + " is to become a voter"
-		if cause.Remedy.If != "" {
-			condition = cause.Remedy.If + ", and " + condition
-		}
-		cause.Remedy = new(cause.Remedy.OnlyIf(condition))
 	}
 	return cause
 }

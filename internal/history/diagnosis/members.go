@@ -32,7 +32,7 @@ func (c *cluster) findStopped() []Cause {
 	if len(c.findUncompared()) > 0 || slices.ContainsFunc(c.Members, isUnread) {
 		return []Cause{c.start(stopped, "")}
 	}
-	return []Cause{c.start(stopped, "nothing")}
+	return []Cause{c.start(stopped, NoLoss)}
 }
 
 // start returns the cause whose remedy starts members. loses is the object of this verb.
@@ -45,7 +45,7 @@ func (c *cluster) start(members []string, loses string) Cause {
 		}
 	}
 	return Cause{Kind: Stopped, Members: members, What: what,
-		Remedy: new(c.run("repair").Noting("starts etcd there").Losing(loses))}
+		Remedy: &Remedy{Action: StartMembers, Cluster: c.Cluster, Loses: loses}}
 }
 
 // lastEnds returns [Diagnosis].LastEnds.
@@ -94,9 +94,8 @@ func (c *cluster) findSuccessors() (causes []Cause) {
 		name, old := added[i], vacant[i]
 		causes = append(causes, Cause{Kind: Renamed, Members: []string{name, old},
 			What: "the voter " + old + " does not serve, and the configuration has the new machine " + name + " instead",
-			Remedy: new(c.run("replace-member", name).With(advice.Each("--fenced", old)...).
-				OnlyIf(name + " takes the place of " + old + ", which stays powered off").
-				Noting("removes " + old + ", and gives " + name + " a copy of the others"))})
+			Remedy: &Remedy{Action: ReplaceMember, Cluster: c.Cluster, Member: name, Fenced: []string{old},
+				Condition: name + " takes the place of " + old + ", which stays powered off"}})
 	}
 	return causes
 }
@@ -106,12 +105,14 @@ func (c *cluster) isOwnCluster(m Member) bool {
 	return m.Answer == Serves && m.ClusterID != "" && c.history != "" && m.ClusterID != c.history
 }
 
-func (c *cluster) replace(name string) advice.Choice {
-	return c.run("replace-member", name).Noting("gives " + name + " a copy of the others").Keeping("any old data dir")
+func (c *cluster) replace(name string) Remedy {
+	return Remedy{Action: ReplaceMember, Cluster: c.Cluster, Member: name, Keeps: "any old data dir"}
 }
 
-func (c *cluster) replaceHealthy(name string) advice.Choice {
-	return c.replace(name).With(advice.Flag{Name: "--replace-healthy", Value: name})
+func (c *cluster) replaceHealthy(name string) Remedy {
+	remedy := c.replace(name)
+	remedy.Flags = advice.Each("--replace-healthy", name)
+	return remedy
 }
 
 // explain returns why one member is no part of a cluster that serves.
@@ -122,7 +123,7 @@ func (c *cluster) explain(v voter) Cause {
 	case c.isOwnCluster(v.Member):
 		return Cause{Kind: OwnCluster, What: v.Name + " runs as a cluster of its own, with the id " + v.ClusterID,
 			Remedy: new(c.replaceHealthy(v.Name).
-				OnlyIf(v.Name + " belongs to this cluster, and no one needs what was written to it alone")),
+				onlyIf(v.Name + " belongs to this cluster, and no one needs what was written to it alone")),
 			Otherwise: []advice.Choice{c.run("check").After("correct endpoints in the configuration")}}
 	case slices.Contains(c.Gone, v.Name):
 		return Cause{Kind: Gone, What: "the machine of " + v.Name + " is gone",
@@ -142,24 +143,24 @@ func (c *cluster) explain(v voter) Cause {
 		return c.describeOtherWrites(v, what)
 	case v.Unlisted && v.standing == lost:
 		return Cause{Kind: Removed, What: v.Name + " is not in the cluster, and has no data",
-			Remedy:    new(replace.OnlyIf(v.Name + " is to be a member")),
+			Remedy:    new(replace.onlyIf(v.Name + " is to be a member")),
 			Otherwise: []advice.Choice{c.run("config update").OnlyIf(v.Name + " has left for good")}}
 	case v.standing == superseded && c.isLeftOut(v.Member):
 		return Cause{Kind: Removed, What: "a restore has left " + v.Name + " out, and its old cluster may have served since",
-			Remedy: new(replace.OnlyIf("no one needs what only " + v.Name + " has").Losing(writesOfOldCluster))}
+			Remedy: new(replace.onlyIf("no one needs what only " + v.Name + " has").losing(writesOfOldCluster))}
 	case v.Unlisted:
 		return Cause{Kind: Removed, What: v.Name + " was removed from the cluster, so its etcd cannot start",
-			Remedy:    new(replace.OnlyIf(v.Name + " is to be a member again")),
+			Remedy:    new(replace.onlyIf(v.Name + " is to be a member again")),
 			Otherwise: []advice.Choice{c.run("config update").OnlyIf(v.Name + " has left for good")}}
 	case kind != "":
 		return Cause{Kind: kind, What: what, Remedy: &replace}
 	case c.deathOf(v.Member) != nil:
-		return Cause{Kind: StartFails, What: c.describeUnknown(v), Remedy: new(replace.OnlyIf("its data is the cause")),
+		return Cause{Kind: StartFails, What: c.describeUnknown(v), Remedy: new(replace.onlyIf("its data is the cause")),
 			Otherwise: c.byHand("see the log of its etcd, and remove the cause")}
 	}
 	return Cause{Kind: Unknown, What: c.describeUnknown(v),
 		Otherwise: append(c.byHand("restart its etcd if that hangs, or else see its log, and remove the cause"),
-			replace.OnlyIf("its data is the cause"))}
+			replace.onlyIf("its data is the cause").Choice())}
 }
 
 // isLeftOut reports whether the cluster that serves lacks a member. While members of two clusters answer, only the best
@@ -173,7 +174,7 @@ func (c *cluster) isLeftOut(m Member) bool {
 // which of the two histories is wanted.
 func (c *cluster) describeOtherWrites(v voter, what string) Cause {
 	found := Cause{Kind: DataUnfit, What: what, Remedy: new(c.replaceHealthy(v.Name).
-		OnlyIf("no one needs the writes that only " + v.Name + " has").Losing("these writes"))}
+		onlyIf("no one needs the writes that only " + v.Name + " has").losing("these writes"))}
 	if v.standing == forked {
 		found.Otherwise = []advice.Choice{c.restoreFrom(v.Name).OnlyIf("etcd has lost data by accident")}
 	}

@@ -58,7 +58,7 @@ func (c *cluster) findRefusals() (causes []Cause) {
 // What such a member has is unknown, and no remedy could be proven there.
 func (c *cluster) withholdUnlessAdmitted(cause Cause) Cause {
 	refusing := c.membersWith(Member.refuses)
-	if len(refusing) > 0 && cause.Remedy != nil && cause.Kind != Stopped {
+	if len(refusing) > 0 && cause.Remedy != nil && cause.Remedy.Action != StartMembers {
 		cause.Remedy, cause.Otherwise = nil, c.byHand("let requorum log in to etcd on "+list(refusing))
 	}
 	return cause

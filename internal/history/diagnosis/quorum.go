@@ -91,7 +91,7 @@ func (c *cluster) describeLossOfStart() string {
 		others = append(others, "the stores")
 	}
 	if len(others) == 0 {
-		return "nothing"
+		return NoLoss
 	}
 	return "any later writes that only " + strings.Join(others, " or ") + " may have, which could not be compared"
 }
@@ -104,11 +104,7 @@ func (c *cluster) askIfStoresAreMissed(cause Cause) Cause {
 		return cause
 	}
 	cause.What += "; but " + strings.Join(slices.Concat(c.Stores.Unseen, signs), "; ")
-	condition := "no one needs the later writes that the stores may have"
-	if cause.Remedy.If != "" {
-		condition = cause.Remedy.If + ", and " + condition
-	}
-	cause.Remedy = new(cause.Remedy.OnlyIf(condition))
+	cause.Remedy = new(cause.Remedy.onlyIf("no one needs the later writes that the stores may have"))
 	cause.Otherwise = append(c.byHand("bring the store back"), cause.Otherwise...)
 	return cause
 }
@@ -167,7 +163,7 @@ func (c *cluster) describeHeldStart(starters []string) Cause {
 	}
 	return Cause{Kind: QuorumLost, Members: starters,
 		What:   "the quorum is lost: etcd is stopped on " + list(starters) + ", and " + why,
-		Remedy: new(c.run("restore").Noting("starts etcd with the newest data, and waits for the last primary"))}
+		Remedy: &Remedy{Action: Restore, Purpose: ToHoldAgents, Cluster: c.Cluster}}
 }
 
 // describeWait returns that the quorum depends on the causes which a person must remove.
@@ -263,8 +259,8 @@ func (c *cluster) offerWithoutHosts() []advice.Choice {
 	return []advice.Choice{decide.OfferDataDir(c.run("restore"))}
 }
 
-// giveUp returns the choice to go on without the machines of some members.
-func (c *cluster) giveUp(names []string) advice.Choice {
+// giveUp returns the remedy to continue without the machines of some members.
+func (c *cluster) giveUp(names []string) Remedy {
 	condition := "the machine of " + names[0] + " is powered off and stays off"
 	if len(names) > 1 {
 		condition = "the machines of " + list(names) + " are powered off and stay off"
@@ -273,8 +269,8 @@ func (c *cluster) giveUp(names []string) advice.Choice {
 	if c.Agents.Promote {
 		loss += ", also committed rows if PostgreSQL's primary was there"
 	}
-	return c.run("repair").With(advice.Each("--gone", slices.Concat(c.Gone, names)...)...).
-		OnlyIf(condition).Losing(loss)
+	return Remedy{Action: GiveUpMachines, Cluster: c.Cluster, Gone: slices.Concat(c.Gone, names),
+		Condition: condition, Loses: loss}
 }
 
 // describeUnconfigured returns the cause for voters whose hosts are unknown. Their disks may have the newest data,
@@ -286,9 +282,9 @@ func (c *cluster) describeUnconfigured(names []string) Cause {
 		Otherwise: c.byHand("add " + list(names) + " to members in the configuration, and remove those that have left")}
 	answers := func(m Member) bool { return slices.Contains(names, m.Name) && m.Answer == NoLeader }
 	if !slices.ContainsFunc(c.Members, answers) {
-		found.Remedy = new(c.run("restore").With(advice.Each("--fenced", names...)...).
-			OnlyIf("the machine of " + list(names) + " is powered off and stays off").
-			Losing("what only " + list(names) + " had"))
+		found.Remedy = &Remedy{Action: Restore, Cluster: c.Cluster, Fenced: names,
+			Condition: "the machine of " + list(names) + " is powered off and stays off",
+			Loses:     "what only " + list(names) + " had"}
 	}
 	return found
 }
@@ -302,9 +298,8 @@ func (c *cluster) describeMove(moved []string) Cause {
 		}
 	}
 	return Cause{Kind: Moved, Members: moved, What: "the addresses have changed: the disks are those of " + list(before),
-		Remedy: new(c.run("restore").With(advice.Each("--fenced", moved...)...).
-			OnlyIf("these members have moved, and were not copied").
-			Noting("rebuilds the cluster at the new addresses")),
+		Remedy: &Remedy{Action: Restore, Purpose: ToMove, Cluster: c.Cluster, Fenced: moved,
+			Condition: "these members have moved, and were not copied"},
 		Otherwise: c.byHand("correct the addresses in the configuration")}
 }
 
@@ -331,24 +326,24 @@ func (c *cluster) describeLoss() Cause {
 	restore := c.rebuild()
 	if !c.hasEnoughWitnesses() {
 		without := c.votersWith(func(v voter) bool { return !v.isWitness() })
-		restore = restore.Losing("any writes that only " + list(without) + " had, and no store has")
+		restore = restore.losing("any writes that only " + list(without) + " had, and no store has")
 	}
 	switch what := strings.Join(found, "; "); {
 	case whole < lineage.Majority(c.size) || !c.mayRunAsItIs():
 		return Cause{Kind: QuorumLost, What: "the quorum is lost: " + what, Remedy: &restore}
 	case dying > 0:
 		return Cause{Kind: StartFails, What: "the quorum is lost: " + what,
-			Remedy:    new(restore.OnlyIf("their data is the cause")),
+			Remedy:    new(restore.onlyIf("their data is the cause")),
 			Otherwise: c.byHand("see the logs of etcd, and remove the cause")}
 	default:
 		return Cause{Kind: Unknown, What: "no quorum was found, although most disks look whole: " + what,
 			Otherwise: append(c.byHand("see in etcd's logs why the members do not find each other"),
-				restore.OnlyIf("their data is the cause"))}
+				restore.onlyIf("their data is the cause").Choice())}
 	}
 }
 
-func (c *cluster) rebuild() advice.Choice {
-	return c.run("restore").Noting("rebuilds the cluster from the newest backup or disk").Keeping("the old data dirs")
+func (c *cluster) rebuild() Remedy {
+	return Remedy{Action: Restore, Purpose: ToRebuild, Cluster: c.Cluster, Keeps: oldDataDirs}
 }
 
 // mayRunAsItIs reports whether members that could run on their data would be a cluster with every known write.

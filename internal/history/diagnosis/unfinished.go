@@ -21,14 +21,14 @@ func (c *cluster) findUnfinished() []Cause {
 			What: "no member serves while run " + c.Hold.Run + " rebuilds the members: do not start them by hand"}}
 	}
 	found := Cause{Kind: Unfinished, IsOfQuorum: !c.serves(), What: "run " + run.ID + " is unfinished",
-		Remedy: &advice.Choice{Command: run.Resume, Note: "finishes it"}}
+		Remedy: &Remedy{Action: Action(run.Action), Purpose: ToFinishRun, Cluster: c.Cluster, Member: run.Member}}
 	switch {
-	case c.WentBack != nil && c.serves() && run.Resume.Verb != string(decide.Rollback):
+	case c.WentBack != nil && c.serves() && run.Action != decide.Rollback:
 		return nil // the restore of the lost data takes its place
 	case c.memberInReplacement() != "":
 		return c.orderReplacement(found, c.memberInReplacement())
 	case run.IsNeedless && c.serves():
-		found.Remedy = new(c.run("rollback").Noting("undoes it, while etcd continues to serve"))
+		found.Remedy = &Remedy{Action: Rollback, Cluster: c.Cluster}
 	case !c.serves():
 		found.What += ": do not start etcd by hand"
 		return c.mindLostMachines(found)
@@ -49,18 +49,17 @@ func (c *cluster) mindLostMachines(unfinished Cause) []Cause {
 		unfinished.Remedy, unfinished.Otherwise = nil, c.byHand("bring back "+list(silent))
 		return []Cause{unfinished, c.askWhetherGone(silent)}
 	case len(gone) > 0 && !c.Unfinished.IsOpened:
-		unfinished.Remedy = new(c.run("rollback").With(advice.Each("--without", gone...)...).
-			Noting("undoes it on the other members, before the next remedy"))
+		unfinished.Remedy = &Remedy{Action: Rollback, Cluster: c.Cluster, Gone: gone}
 	}
 	return []Cause{unfinished}
 }
 
 // memberInReplacement returns the member of an unfinished replacement, or "". Its host refuses to start it.
 func (f Facts) memberInReplacement() string {
-	if run := f.Unfinished; run != nil && run.Resume.Verb == string(decide.ReplaceMember) {
-		return run.Resume.Args[1]
+	if f.Unfinished == nil {
+		return ""
 	}
-	return ""
+	return f.Unfinished.Member
 }
 
 // describeForbiddenStart proposes a restore if the quorum needs the member of an unfinished replacement. A restore ends

@@ -75,7 +75,7 @@ type Finding struct {
 	members []string // that What names
 	serving bool     // the problem is that members do not serve, and the cluster serves without them
 
-	hasRemedy bool // repair applies the first choice
+	isRunByRepair bool // the first choice is another command than repair, and repair would run it
 }
 
 // NewFinding returns a finding without a subject. try is a step by hand; commands go to [Finding.Offering].
@@ -91,17 +91,18 @@ func (f Finding) Offering(choices ...advice.Choice) Finding {
 
 // causedBy returns the finding with the choices of a cause as its advice.
 func (f Finding) causedBy(c diagnosis.Cause) Finding {
-	f.hasRemedy = c.Remedy != nil
+	f.isRunByRepair = c.Remedy != nil && c.Remedy.Action.IsCommand()
 	return f.Offering(c.Choices()...)
 }
 
 // ByRepair returns the finding with requorum repair in the place of the command that repair would run.
 func (f Finding) ByRepair(cluster string) Finding {
-	if !f.hasRemedy || f.Offer.Choices[0].Command.Verb == "repair" {
+	if !f.isRunByRepair {
 		return f
 	}
 	choices := slices.Clone(f.Offer.Choices)
 	choices[0] = advice.Run("repair", cluster).OnlyIf(choices[0].If)
+	f.isRunByRepair = false
 	return f.Offering(choices...)
 }
 

@@ -99,7 +99,7 @@ func (j *judgement) alarms() {
 		switch a.Type {
 		case cluster.AlarmNoSpace:
 			full := NewFinding(problem.Critical, NoSpace, what+": the cluster takes no writes", "").About(a.Member)
-			full.hasRemedy = true
+			full.isRunByRepair = true
 			j.problems = append(j.problems, full.Offering(advice.Run("defrag", j.name).With(advice.Switch("--compact"))))
 		case cluster.AlarmCorrupt:
 			corrupt := NewFinding(problem.Critical, Corrupt, what+": etcd has found different data, and takes no writes", "")

@@ -8,18 +8,18 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 )
 
 // A Repair has what [Repair.Run] needs from the program.
 type Repair struct {
 	Gone []string // see [diagnosis.Facts]
+	From string   // the source if a restore is needed; can be empty
 	Plan bool     // nothing is changed, so the repair ends after its first remedy
 
 	// Gather returns the present facts, without a login on the machines that are gone. The facts have what is known.
 	Gather func(context.Context, Known) (diagnosis.Facts, error)
-	// Show shows a cause with its remedy.
+	// Show shows a cause with its remedy. Apply gets the same value.
 	Show func(diagnosis.Cause)
 	// Ask reports whether a person has confirmed a condition. It returns false if no one can be asked.
 	Ask func(ctx context.Context, condition string) (bool, error)
@@ -67,17 +67,21 @@ func (r Repair) Run(ctx context.Context) (result Result, err error) {
 		}
 		c, isConfirmed := result.Causes[next], true
 		tried[keyOf(c)] = true
-		if r.Show(c); c.Remedy.If != "" {
-			isConfirmed, err = r.Ask(ctx, c.Remedy.If)
+
+		r.Show(c)
+		hasCondition := c.Remedy.Condition != ""
+		if hasCondition {
+			isConfirmed, err = r.Ask(ctx, c.Remedy.Condition)
 		}
+
 		switch {
 		case err != nil || !isConfirmed:
 			result.Unanswered = true
 			continue
-		case c.Remedy.If != "" && len(result.Unseen) > 0 && r.hasStoreReturned(ctx, known, result):
+		case hasCondition && len(result.Unseen) > 0 && r.hasStoreReturned(ctx, known, result):
 			delete(tried, keyOf(c))
-		case c.Kind == diagnosis.Unreachable:
-			known.Gone = slices.Concat(known.Gone, c.Members)
+		case c.Remedy.Action == diagnosis.GiveUpMachines:
+			known.Gone = c.Remedy.Gone
 			err = r.CheckGone(ctx, c.Members)
 		default:
 			var started map[string]string
@@ -87,7 +91,7 @@ func (r Repair) Run(ctx context.Context) (result Result, err error) {
 			if result.Applied = append(result.Applied, c); r.Plan {
 				return result, nil
 			}
-			known.note(c, started)
+			known.note(*c.Remedy, started)
 			uncompared = append(uncompared, result.Unseen...)
 		}
 		if err == nil {
@@ -105,17 +109,17 @@ func (r Repair) hasStoreReturned(ctx context.Context, known Known, before Result
 }
 
 // note records the starts of a remedy. Any other remedy can give the members new data, on which they have not failed.
-func (k Known) note(c diagnosis.Cause, started map[string]string) {
-	switch verb := c.Remedy.Command.Verb; verb {
-	case string(decide.Restore):
+func (k Known) note(remedy diagnosis.Remedy, started map[string]string) {
+	switch remedy.Action {
+	case diagnosis.Restore:
 		clear(k.Started)
-	case string(decide.ReplaceMember):
-		maps.DeleteFunc(k.Started, func(name, _ string) bool { return slices.Contains(c.Remedy.Command.Args[1:], name) })
+	case diagnosis.ReplaceMember:
+		delete(k.Started, remedy.Member)
 	}
 	maps.Copy(k.Started, started)
 }
 
-func keyOf(c diagnosis.Cause) string { return fmt.Sprint(c.Kind, c.Members, c.Remedy.Command.Verb) }
+func keyOf(c diagnosis.Cause) string { return fmt.Sprint(c.Kind, c.Members, c.Remedy.Action) }
 
 // diagnose gathers the facts, and gives members that run a moment to join, or to crash again.
 func (r Repair) diagnose(ctx context.Context, known Known, result *Result) error {
@@ -125,7 +129,14 @@ func (r Repair) diagnose(ctx context.Context, known Known, result *Result) error
 		if err != nil {
 			return err
 		}
+
 		result.Diagnosis = diagnosis.Find(facts)
+		for i, c := range result.Causes {
+			if c.Remedy != nil {
+				result.Causes[i].Remedy = new(r.completeRemedy(*c.Remedy, known))
+			}
+		}
+
 		if look == looks || facts.Hosts.Access != diagnosis.HostsAsked || !slices.ContainsFunc(result.Causes, isUnknown) {
 			if result.Seen == nil {
 				result.Seen = describeMembers(facts)
@@ -136,4 +147,20 @@ func (r Repair) diagnose(ctx context.Context, known Known, result *Result) error
 			return err
 		}
 	}
+}
+
+// completeRemedy adds to a restore what the person has stated: the machines that are gone, and the source. This is the
+// last change of a remedy, and it comes before the remedy is shown.
+func (r Repair) completeRemedy(remedy diagnosis.Remedy, known Known) diagnosis.Remedy {
+	if remedy.Action != diagnosis.Restore {
+		return remedy
+	}
+
+	remedy.Gone = known.Gone
+
+	isSourceFixed := remedy.Purpose == diagnosis.ToFinishRun
+	if r.From == "" || isSourceFixed {
+		return remedy
+	}
+	return remedy.WithSource(r.From)
 }

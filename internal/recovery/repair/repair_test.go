@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"testing"
 
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/diagnosis"
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 func TestRun(t *testing.T) {
@@ -44,8 +46,8 @@ func TestRun(t *testing.T) {
 				}
 				return nil
 			},
-			Apply: func(_ context.Context, cause diagnosis.Cause, known Known) (map[string]string, error) {
-				applied += fmt.Sprint(cause.Remedy.Command.Verb, known.Gone)
+			Apply: func(_ context.Context, cause diagnosis.Cause, _ Known) (map[string]string, error) {
+				applied += fmt.Sprint(cause.Remedy.Action, cause.Remedy.Gone)
 				return map[string]string{}, nil
 			},
 		}.Run(t.Context())
@@ -74,5 +76,52 @@ func TestStoreReturnsDuringQuestion(t *testing.T) {
 	}.Run(t.Context())
 	if err != nil || len(result.Applied) != 1 || len(result.Uncompared) > 0 {
 		t.Errorf("the remedy has had the store: %+v, %v", result, err)
+	}
+}
+
+// With --from, the remedy that is shown is the one that is applied, and the one that is offered if its cause is left.
+func TestShownRemedyIsApplied(t *testing.T) {
+	serving := []diagnosis.Member{{Name: "m1", Answer: diagnosis.Serves}}
+	wiped := []diagnosis.Member{{Name: "m2"},
+		{Name: "m1", Answer: diagnosis.Closed, Machine: &decide.Machine{}, Disk: diagnosis.Disk{State: diagnosis.NoData}}}
+	wentBack := &diagnosis.WentBack{
+		Restore: advice.Run("restore", "dcs").With(advice.At("b1"), advice.Flag{Name: "--replace-healthy", Value: "dcs"})}
+
+	for name, c := range map[string]struct {
+		facts diagnosis.Facts
+		want  string
+	}{
+		"the source replaces the newest one": {diagnosis.Facts{Members: wiped, Gone: []string{"m2"}},
+			"restore dcs --from file:old.db --gone m2"},
+		"the source replaces a proposed backup": {diagnosis.Facts{Members: serving, WentBack: wentBack},
+			"restore dcs --from file:old.db --replace-healthy dcs"},
+		"an unfinished run keeps its source": {
+			diagnosis.Facts{Members: wiped, Gone: []string{"m2"}, Unfinished: &decide.OpenRun{Action: decide.Restore}},
+			"restore dcs --gone m2"},
+		"only a restore takes the source": {diagnosis.Facts{Members: serving, Deletion: &decide.Deletion{Ref: "b1"}},
+			"restore-keys dcs --all-keys --at b1"},
+	} {
+		c.facts.Cluster, c.facts.Hosts.Access = "dcs", diagnosis.HostsAsked
+		var shown, applied diagnosis.Remedy
+		result, err := Repair{
+			From:      "file:old.db",
+			Gone:      c.facts.Gone,
+			Gather:    func(context.Context, Known) (diagnosis.Facts, error) { return c.facts, nil },
+			Show:      func(cause diagnosis.Cause) { shown = *cause.Remedy },
+			Ask:       func(context.Context, string) (bool, error) { return true, nil },
+			CheckGone: func(context.Context, []string) error { return nil },
+			Apply: func(_ context.Context, cause diagnosis.Cause, _ Known) (map[string]string, error) {
+				applied = *cause.Remedy
+				return map[string]string{}, nil
+			},
+		}.Run(t.Context())
+		if err != nil || applied.Command().String() != "requorum "+c.want {
+			t.Fatalf("%s: applied %s, want %s; %v", name, applied.Command(), c.want, err)
+		}
+
+		left := *result.Causes[0].Remedy
+		if !reflect.DeepEqual(shown, applied) || !reflect.DeepEqual(shown, left) {
+			t.Errorf("%s: shown %+v, applied %+v, left %+v", name, shown, applied, left)
+		}
 	}
 }

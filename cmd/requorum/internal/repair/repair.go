@@ -107,7 +107,7 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 	wiring.SayAsking(r.Target)
 	wiring.AskAhead(ctx, r.Target)
 	result, err := repair.Repair{
-		Gone: r.gone, Plan: r.plan,
+		Gone: r.gone, From: r.from, Plan: r.plan,
 		Gather: r.gather, Show: r.showRemedy, Ask: r.askWhether, CheckGone: r.CheckGone, Apply: r.apply,
 		Wait: func(ctx context.Context) error { return clock.Sleep(ctx, 2*time.Second) },
 	}.Run(ctx)
@@ -147,9 +147,9 @@ func (r *repairRun) askWhether(ctx context.Context, condition string) (bool, err
 
 // apply carries out a remedy, after the question that it needs.
 func (r *repairRun) apply(ctx context.Context, c diagnosis.Cause, known repair.Known) (map[string]string, error) {
-	step := repair.Request{Plan: r.plan, Yes: r.yes, From: r.from}.ChooseStep(c, known.Gone)
+	step := repair.Request{Plan: r.plan, Yes: r.yes}.ChooseStep(*c.Remedy)
 	switch {
-	case step.Action == repair.Skip:
+	case step.IsSkipped:
 		return nil, nil
 	case r.HungUp() != nil:
 		return nil, fmt.Errorf("%w before this remedy: repeat the command", r.HungUp())
@@ -161,13 +161,14 @@ func (r *repairRun) apply(ctx context.Context, c diagnosis.Cause, known repair.K
 			return nil, err
 		}
 	}
-	switch step.Action {
-	case repair.StartMembers:
+
+	switch c.Remedy.Action {
+	case diagnosis.StartMembers:
 		return r.start(ctx, c, known)
-	case repair.EndAlarm:
+	case diagnosis.EndAlarm:
 		return nil, r.endAlarm(ctx, c)
 	}
-	return nil, r.runCommand(ctx, c, step.Command)
+	return nil, r.runCommand(ctx, c, step.Switches)
 }
 
 func (r *repairRun) confirmRemedy(ctx context.Context) (err error) {
@@ -180,7 +181,7 @@ func (r *repairRun) confirmRemedy(ctx context.Context) (err error) {
 
 // start starts the members of a cause. After a question, it first makes sure that the disks still allow that.
 func (r *repairRun) start(ctx context.Context, c diagnosis.Cause, known repair.Known) (map[string]string, error) {
-	if !r.yes || c.Remedy.If != "" {
+	if !r.yes || c.Remedy.Condition != "" {
 		facts, err := r.gather(ctx, known)
 		isSame := func(now diagnosis.Cause) bool { return now.Kind == c.Kind && slices.Equal(now.Members, c.Members) }
 		if err != nil || !slices.ContainsFunc(diagnosis.Find(facts).Causes, isSame) {
@@ -195,7 +196,7 @@ func (r *repairRun) start(ctx context.Context, c diagnosis.Cause, known repair.K
 	if err != nil {
 		return nil, &advice.Error{Err: err, Offer: advice.Of(advice.After(cli.RepairCause))}
 	}
-	r.steps, r.starting = append(r.steps, repairStep{Cause: c}), slices.Clone(c.Members)
+	r.steps, r.starting = append(r.steps, repairStep{Cause: c.Report()}), slices.Clone(c.Members)
 	return started, nil
 }
 
@@ -215,14 +216,15 @@ func (r *repairRun) endAlarm(ctx context.Context, c diagnosis.Cause) error {
 			advice.After(cli.RepairCause), advice.Run("check", r.Cluster.Name).
 				After("compare the members with etcdctl endpoint hashkv; if they are equal, run etcdctl alarm disarm"))}
 	}
-	r.steps = append(r.steps, repairStep{Cause: c})
+	r.steps = append(r.steps, repairStep{Cause: c.Report()})
 	r.say("  ok  all members have the same hash, and the alarm is ended")
 	return nil
 }
 
-// runCommand runs a command as if the person had typed it. The repair continues after one that is partly done.
-func (r *repairRun) runCommand(ctx context.Context, c diagnosis.Cause, command advice.Command) error {
-	command = r.WithSource(command)
+// runCommand runs the command of a remedy as if the person had typed it. The repair continues after a command that is
+// partly done.
+func (r *repairRun) runCommand(ctx context.Context, c diagnosis.Cause, switches []advice.Flag) error {
+	command := r.WithSource(c.Remedy.Command().With(switches...))
 	args := slices.Concat(strings.Fields(command.Verb), command.Args)
 	for _, f := range command.Flags {
 		if args = append(args, f.Name); f.Value != "" {
@@ -244,7 +246,7 @@ func (r *repairRun) runCommand(ctx context.Context, c diagnosis.Cause, command a
 	}
 	var err error
 	r.Reporter.Aside(func() { err = r.program(ctx, args, std, r.Target) })
-	step := repairStep{Cause: c, Command: r.Spell(command), Code: cli.ExitCode(err, 0)}
+	step := repairStep{Cause: c.Report(), Command: r.Spell(command), Code: cli.ExitCode(err, 0)}
 	_ = json.NewDecoder(&output).Decode(&step.Result) // without JSON, there is none
 	if r.steps = append(r.steps, step); step.Code != cli.ExitOK && step.Code != cli.ExitPartly {
 		return cli.CodeError{Code: step.Code}

@@ -20,13 +20,13 @@ import (
 
 // repaired is the JSON contract of repair.
 type repaired struct {
-	Cluster  string            `json:"cluster"`
-	OK       bool              `json:"ok"`      // etcd is healthy now, and was compared with its backups
-	Members  []repair.Seen     `json:"members"` // before any remedy
-	Steps    []repairStep      `json:"steps"`
-	Causes   []diagnosis.Cause `json:"causes"`   // that are left
-	Problems []check.Entry     `json:"problems"` // of the last check
-	Unseen   []string          `json:"unseen"`
+	Cluster  string                  `json:"cluster"`
+	OK       bool                    `json:"ok"`      // etcd is healthy now, and was compared with its backups
+	Members  []repair.Seen           `json:"members"` // before any remedy
+	Steps    []repairStep            `json:"steps"`
+	Causes   []diagnosis.CauseReport `json:"causes"`   // that are left
+	Problems []check.Entry           `json:"problems"` // of the last check
+	Unseen   []string                `json:"unseen"`
 	// Uncompared is why it is unknown whether etcd has all of its data.
 	Uncompared []string `json:"uncompared"`
 	Seconds    float64  `json:"seconds"`
@@ -34,10 +34,10 @@ type repaired struct {
 
 // A repairStep is a remedy that was applied, or planned.
 type repairStep struct {
-	Cause   diagnosis.Cause `json:"cause"`
-	Command string          `json:"command,omitempty"` // empty for a start, and for the end of an alarm
-	Code    int             `json:"code"`
-	Result  json.RawMessage `json:"result,omitempty"` // what the command prints with -o json
+	Cause   diagnosis.CauseReport `json:"cause"`
+	Command string                `json:"command,omitempty"` // empty for a start, and for the end of an alarm
+	Code    int                   `json:"code"`
+	Result  json.RawMessage       `json:"result,omitempty"` // what the command prints with -o json
 }
 
 // text returns where the lines for people go.
@@ -50,31 +50,45 @@ func (r *repairRun) text() io.Writer {
 
 func (r *repairRun) say(format string, args ...any) { fmt.Fprintf(r.text(), format+"\n", args...) }
 
-func (r *repairRun) showCause(c diagnosis.Cause) {
+func (r *repairRun) showCause(what string) {
 	if first := r.checked.First; first != "" && !slices.Contains(r.shown, first) {
 		r.shown = append(r.shown, first)
 		r.say("FIRST:  %s.", first)
 	}
-	if !slices.Contains(r.shown, c.What) {
-		r.shown = append(r.shown, c.What)
-		r.say("Cause:  %s", strings.Replace(c.What+".", "?.", "?", 1)) // etcd's words can end with a question
+	if slices.Contains(r.shown, what) {
+		return
 	}
+
+	r.shown = append(r.shown, what)
+	if !strings.HasSuffix(what, "?") { // etcd's words can end with a question
+		what += "."
+	}
+	r.say("Cause:  %s", what)
 }
 
+// showRemedy announces what is done next. The condition is left to the question that follows.
 func (r *repairRun) showRemedy(c diagnosis.Cause) {
-	r.showCause(c)
-	effect := strings.TrimSuffix(c.Remedy.OnlyIf("").Intro(), ":")
-	if c.Kind == diagnosis.QuorumLost && c.Remedy.If == "" && !r.IsDetailed() { // the plan follows, with the exact loss
-		effect = "this " + c.Remedy.Note
+	r.showCause(c.What)
+
+	var parts []string
+	switch action := c.Remedy.Action; {
+	case action.IsCommand():
+		parts = append(parts, string(action))
+	case action == diagnosis.GiveUpMachines:
+		parts = append(parts, "continue without "+strings.Join(c.Members, " and "))
 	}
-	switch c.Kind {
-	case diagnosis.Stopped, diagnosis.Corrupt:
-		r.say("Repair: %s.", effect)
-	case diagnosis.Unreachable:
-		r.say("Repair: continue without %s; %s.", strings.Join(c.Members, " and "), effect)
-	default:
-		r.say("Repair: %s.", strings.TrimSuffix(c.Remedy.Command.Verb+"; "+effect, "; "))
+
+	choice := c.Remedy.Choice()
+	effect := choice.Effect()
+	isPlanNext := c.Kind == diagnosis.QuorumLost && c.Remedy.Condition == ""
+	if isPlanNext && !r.IsDetailed() { // the plan has the exact loss
+		effect = choice.Note
 	}
+	if effect != "" {
+		parts = append(parts, "this "+safetext.Line(effect))
+	}
+
+	r.say("Repair: %s.", strings.Join(parts, "; "))
 }
 
 // reportStarts prints the starts that have succeeded since the last check. The diagnosis names those that have failed.
@@ -97,11 +111,12 @@ func (r *repairRun) reportStarts() {
 
 // finish prints what is left and the result, and returns the exit code. failed is the error of a remedy, or nil.
 func (r *repairRun) finish(result repair.Result, failed error) error {
-	report := repaired{Cluster: r.Cluster.Name, Steps: append([]repairStep{}, r.steps...), Causes: []diagnosis.Cause{},
-		Problems: r.checked.Problems, Unseen: append([]string{}, r.checked.UnseenHosts()...),
+	report := repaired{Cluster: r.Cluster.Name, Steps: append([]repairStep{}, r.steps...),
+		Causes: []diagnosis.CauseReport{}, Problems: r.checked.Problems,
+		Unseen:  append([]string{}, r.checked.UnseenHosts()...),
 		Members: append([]repair.Seen{}, result.Seen...), Seconds: cli.Now().Sub(r.Began).Seconds()}
 	for _, c := range result.Causes {
-		report.Causes = append(report.Causes, r.spellCause(c))
+		report.Causes = append(report.Causes, r.spellCause(c.Report()))
 	}
 	if r.checked.Unseen != "" {
 		report.Unseen = append(report.Unseen, r.checked.Unseen)
@@ -125,7 +140,7 @@ func (r *repairRun) finish(result repair.Result, failed error) error {
 }
 
 // spellCause returns a cause whose commands work as they are printed.
-func (r *repairRun) spellCause(c diagnosis.Cause) diagnosis.Cause {
+func (r *repairRun) spellCause(c diagnosis.CauseReport) diagnosis.CauseReport {
 	choices := c.Choices()
 	for i := range choices {
 		if !r.Restorable() && r.Cluster.Distribution == "" {
@@ -157,13 +172,13 @@ func (r *repairRun) showLeft(report repaired) {
 		if c.Kind == diagnosis.Gone && len(r.steps) > 0 { // the repair has gone on without them
 			label = "For " + strings.Join(gone, " and ") + ", try"
 		} else {
-			r.showCause(c)
+			r.showCause(c.What)
 		}
 		if isShared := i+1 < len(report.Causes) && reflect.DeepEqual(c.Choices(), report.Causes[i+1].Choices()); !isShared {
 			fmt.Fprint(r.text(), advice.Of(c.Choices()...).List(label))
 		}
 	}
-	isUnknown := func(c diagnosis.Cause) bool { return c.Kind == diagnosis.Unknown }
+	isUnknown := func(c diagnosis.CauseReport) bool { return c.Kind == diagnosis.Unknown }
 	if len(report.Causes) == 0 || slices.ContainsFunc(report.Causes, isUnknown) {
 		for _, p := range report.Problems {
 			if r.discovered == nil || p.Name != health.RPO {

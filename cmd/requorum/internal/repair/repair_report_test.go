@@ -29,7 +29,7 @@ func TestLastLineNamesMissingMembersAfterARemedy(t *testing.T) {
 	facts := diagnosis.Facts{Hosts: diagnosis.Hosts{Access: diagnosis.HostsAsked}, Members: []diagnosis.Member{
 		{Name: "m1", Answer: diagnosis.Serves}, {Name: "m2", Answer: diagnosis.Serves}, {Name: "m3"}}}
 	r := repairRun{checked: &check.Result{Facts: facts},
-		steps: []repairStep{{Cause: diagnosis.Cause{Kind: diagnosis.QuorumLost}}}}
+		steps: []repairStep{{Cause: diagnosis.CauseReport{Kind: diagnosis.QuorumLost}}}}
 	got, code := r.judge(repair.Result{Diagnosis: diagnosis.Find(facts)}, repaired{})
 	if got != "serves without m3, so it is only partly repaired" || code != cli.ExitPartly {
 		t.Errorf("got %q with exit code %d", got, code)
