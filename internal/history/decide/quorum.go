@@ -17,6 +17,27 @@ const (
 	QuorumUnknown Quorum = "unknown"
 )
 
+// A Tally is what the answers of a cluster's voting members prove.
+type Tally struct {
+	Voters int // all of them, also those that were not asked
+	// Out is how many are proven to be no part of a quorum: they are stopped, powered off, or have no leader.
+	Out int
+	// AnyServes means that a member has proven that it has a quorum.
+	AnyServes bool
+}
+
+// Quorum returns whether the cluster has a quorum. It has none if fewer than a majority can be part of one.
+func (t Tally) Quorum() Quorum {
+	mayServe := t.Voters - t.Out
+	switch {
+	case t.AnyServes:
+		return QuorumYes
+	case mayServe >= lineage.Majority(t.Voters):
+		return QuorumUnknown
+	}
+	return QuorumNo
+}
+
 // A Voter is a voting member of the old cluster, and what is known of it.
 type Voter struct {
 	Name   string
@@ -52,15 +73,11 @@ func (all Voters) Fence(names []string) Voters {
 	return all
 }
 
-// Quorum returns whether the cluster has a quorum. It has none if fewer than a majority can be part of one.
+// Quorum returns whether the cluster has a quorum.
 func (all Voters) Quorum() Quorum {
-	switch {
-	case slices.ContainsFunc(all, func(v Voter) bool { return v.Quorum == QuorumYes }):
-		return QuorumYes
-	case all.isMajority(all.unknown()):
-		return QuorumUnknown
-	}
-	return QuorumNo
+	serving := all.only(func(v Voter) bool { return v.Quorum == QuorumYes })
+	out := len(all) - len(serving) - len(all.unknown())
+	return Tally{Voters: len(all), Out: out, AnyServes: len(serving) > 0}.Quorum()
 }
 
 // MayElect reports whether a member that runs without a leader can find one, with others that run or could not be

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/history/decide"
-	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/text/advice"
 )
 
@@ -159,18 +158,16 @@ func (f Facts) serves() bool {
 	return slices.ContainsFunc(f.Members, func(m Member) bool { return m.Answer == Serves })
 }
 
-// quorum returns whether the cluster has a quorum. It has none if fewer than a majority can be a part of one.
+// quorum returns whether the cluster has a quorum.
 func (f Facts) quorum() decide.Quorum {
-	mayServe := f.membersWith(func(m Member) bool {
-		return (m.Answer == Silent || m.Answer == Unclear) && !slices.Contains(f.Gone, m.Name)
-	})
-	switch {
-	case f.serves():
-		return decide.QuorumYes
-	case len(f.Members) == 0, len(mayServe)+f.Unasked >= lineage.Majority(len(f.Members)+f.Unasked):
+	if len(f.Members) == 0 { // no member was asked
 		return decide.QuorumUnknown
 	}
-	return decide.QuorumNo
+
+	out := f.membersWith(func(m Member) bool {
+		return m.Answer == Closed || m.Answer == NoLeader || slices.Contains(f.Gone, m.Name)
+	})
+	return decide.Tally{Voters: len(f.Members) + f.Unasked, Out: len(out), AnyServes: f.serves()}.Quorum()
 }
 
 func (f Facts) run(verb string, args ...string) advice.Choice {

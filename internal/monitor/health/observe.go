@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/sys/loopback"
 )
 
@@ -78,25 +80,24 @@ type Observation struct {
 }
 
 // Serving is the result of the question whether a cluster has a quorum, so that it serves its clients.
-type Serving string
+type Serving decide.Quorum
 
 // The three results.
 const (
-	ServingYes     Serving = "yes"     // the answer of a member proves it
-	ServingNo      Serving = "no"      // fewer members than a quorum may be part of one
-	ServingUnknown Serving = "unknown" // the members that could not be asked may be a quorum
+	ServingYes     = Serving(decide.QuorumYes)     // the answer of a member proves it
+	ServingNo      = Serving(decide.QuorumNo)      // fewer members than a quorum may be part of one
+	ServingUnknown = Serving(decide.QuorumUnknown) // the members that could not be asked may be a quorum
 )
 
 // Serving returns whether the cluster has a quorum, as far as the members' answers prove it. During an
 // election, it has no quorum.
 func (o Observation) Serving() Serving {
-	switch out := len(o.proving(cluster.AnswerNoLeader)) + len(o.proving(cluster.AnswerNothingListens)); {
-	case o.Healthy > 0, len(o.proving(cluster.AnswerQuorum)) > 0:
-		return ServingYes
-	case o.Voters-out < o.quorum():
-		return ServingNo
+	tally := decide.Tally{
+		Voters:    o.Voters,
+		Out:       len(o.proving(cluster.AnswerNoLeader)) + len(o.proving(cluster.AnswerNothingListens)),
+		AnyServes: o.Healthy > 0 || len(o.proving(cluster.AnswerQuorum)) > 0,
 	}
-	return ServingUnknown
+	return Serving(tally.Quorum())
 }
 
 // Electing reports whether members run without a leader, and no other member is known to have one. They may elect a
@@ -104,8 +105,6 @@ func (o Observation) Serving() Serving {
 func (o Observation) Electing() bool {
 	return o.Serving() != ServingYes && len(o.proving(cluster.AnswerNoLeader)) > 0
 }
-
-func (o Observation) quorum() int { return o.Voters/2 + 1 }
 
 // voters returns the voting members that were asked, each once.
 func (o Observation) voters() (voters []Member) {
@@ -125,7 +124,7 @@ func (o Observation) proving(answer cluster.Answer) []Member {
 // Margin returns how many more voting members can fail before the cluster stops. The number is negative if it has
 // stopped. If members could not be asked, known is false, and the number is a minimum.
 func (o Observation) Margin() (margin int, known bool) {
-	margin = o.Healthy - o.quorum()
+	margin = o.Healthy - lineage.Majority(o.Voters)
 	serving := o.Serving()
 	if serving == ServingYes {
 		margin = max(margin, 0)
