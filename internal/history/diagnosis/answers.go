@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	etcd "github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/text/setting"
 )
 
 // AnswerOf returns what the result of a linearizable read shows of a member.
@@ -29,6 +30,9 @@ func FailureOf(err error) *Failure {
 	failure := &Failure{What: err.Error(), IsRefusal: errors.Is(err, etcd.ErrTLS) || errors.Is(err, etcd.ErrAuth)}
 	if e, ok := errors.AsType[*etcd.Error](err); ok {
 		failure.What, failure.Advice = e.What, e.Advice
+	}
+	if expired, ok := errors.AsType[*setting.ExpiredError](err); ok {
+		failure.ExpiredFile = string(expired.File)
 	}
 	return failure
 }

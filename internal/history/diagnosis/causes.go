@@ -204,3 +204,11 @@ func list(names []string) string {
 	}
 	return strings.Join(names, "")
 }
+
+// withDetail returns a text with a detail in parentheses, unless the detail is empty.
+func withDetail(text, detail string) string {
+	if detail == "" {
+		return text
+	}
+	return text + " (" + detail + ")"
+}

@@ -81,6 +81,8 @@ type Failure struct {
 	What, Advice string
 	// IsRefusal means that a certificate or a password is the reason, so that the member may be healthy.
 	IsRefusal bool
+	// ExpiredFile is the certificate of requorum's own login if that has expired, or "".
+	ExpiredFile string
 }
 
 // A Joining member was added to the cluster, and has never started.

@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/requorum/requorum/internal/etcd/fatal"
 	"github.com/requorum/requorum/internal/history/decide"
@@ -219,7 +218,7 @@ func (c *cluster) describeUnfit(v voter) string {
 func (c *cluster) describeUnknown(v voter) string {
 	switch death := c.deathOf(v.Member); {
 	case v.Disk.State == Unread:
-		return strings.TrimSuffix(v.Name+" does not serve, and its disk was not read ("+v.Disk.Why+")", " ()")
+		return withDetail(v.Name+" does not serve, and its disk was not read", v.Disk.Why)
 	case death != nil:
 		return "the etcd of " + v.Name + " ends at its start: " + death.Line
 	case v.Machine.Running && v.Machine.LastEnd != nil && !v.Machine.LastEnd.IsLate:

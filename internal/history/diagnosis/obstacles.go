@@ -41,7 +41,7 @@ func (c *cluster) findRefusals() (causes []Cause) {
 	for _, reason := range reasons {
 		names := c.membersWith(func(m Member) bool { return m.refuses() && *m.Failure == reason })
 		step := cmp.Or(reason.Advice, "correct tls, username or password_file in the configuration")
-		if strings.Contains(reason.What, kubeadmDir) && strings.Contains(reason.What, "expired") {
+		if isOfKubeadm(reason.ExpiredFile) {
 			step = renewWithKubeadm
 		}
 		what := "requorum cannot log in to etcd on " + list(names)
@@ -107,6 +107,9 @@ func (c *cluster) findObstaclesOf(m Member) (causes []Cause) {
 	}
 	return causes
 }
+
+// isOfKubeadm reports whether kubeadm renews the certificate at a path.
+func isOfKubeadm(path string) bool { return strings.Contains(path, kubeadmDir) }
 
 const renewWithKubeadm = "do not restore; on each control plane node, run kubeadm certs renew all, and restart the " +
 	"pods etcd, kube-apiserver, kube-controller-manager and kube-scheduler: move their manifests away, and back"
@@ -190,7 +193,7 @@ func (f Facts) deathOf(m Member) *fatal.End {
 	case failure != "":
 		return &quoted
 	}
-	return &fatal.End{Line: strings.TrimSuffix("its output cannot be read ("+fatal.Printable(machine.Status)+")", " ()")}
+	return &fatal.End{Line: withDetail("its output cannot be read", fatal.Printable(machine.Status))}
 }
 
 // HasDied reports whether the etcd of a member ends at its start.

@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
@@ -123,42 +122,11 @@ func Worst(problems []Finding) problem.Severity {
 	return worst
 }
 
-// ByName combines all problems with the same name into one, with the worst severity and the texts of all. The combined
-// problem has no subject.
-func ByName(problems []Finding) []Finding {
-	var out []Finding
-	at := map[string]int{}
-	for _, p := range problems {
-		i, seen := at[p.Name]
-		if !seen {
-			at[p.Name] = len(out)
-			out = append(out, p)
-			continue
-		}
-		o := &out[i]
-		o.Subject, o.Fading = "", o.Fading && p.Fading
-		o.What += "; " + p.What
-		switch {
-		case o.Advice == "":
-			o.Advice, o.Offer = p.Advice, p.Offer
-		case p.Advice != "" && !strings.Contains(o.Advice, p.Advice):
-			o.Advice, o.Offer = o.Advice+"; "+p.Advice, nil // both are to be done, so they are no choices
-		}
-		if p.Severity.Rank() > o.Severity.Rank() {
-			o.Severity = p.Severity
-		}
-	}
-	return out
-}
-
 // Failure returns the problem for an error, with the advice in the error.
 func Failure(severity problem.Severity, name, what string, err error) Finding {
 	p := NewFinding(severity, name, fmt.Sprintf("%s: %v", what, err), "")
 	if e, ok := errors.AsType[*cluster.Error](err); ok {
-		if !strings.HasSuffix(what, e.Endpoint) { // a member of unknown name is named after it
-			what += ": " + e.Endpoint
-		}
-		p.What, p.Advice = what+": "+e.What, e.Advice
+		p.What, p.Advice = what+": "+e.Endpoint+": "+e.What, e.Advice
 	}
 	return p
 }

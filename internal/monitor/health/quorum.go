@@ -17,6 +17,9 @@ import (
 func (m Member) symptom() Finding {
 	p := Failure(problem.Warning, MemberDown, "member "+m.Name, m.err)
 	p.Subject = m.Endpoint
+	if e, ok := errors.AsType[*cluster.Error](m.err); ok && m.Name == e.Endpoint { // its name is unknown
+		p.What = "member " + m.Name + ": " + e.What
+	}
 	if errors.Is(m.err, cluster.ErrUnreachable) && m.Proves != cluster.AnswerNoLeader {
 		p.What = "cannot connect to " + m.Name + ": " + diagnosis.FailureOf(m.err).What
 		if m.Name != m.Endpoint {
