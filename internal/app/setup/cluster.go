@@ -16,7 +16,6 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/k8s/distribution"
 	"github.com/requorum/requorum/internal/k8s/kube"
-	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/loopback"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
@@ -168,75 +167,6 @@ type Options struct {
 type ChoiceError string
 
 func (e ChoiceError) Error() string { return string(e) }
-
-// Inspect finds the etcd servers on this machine and asks their cluster, or the one that the flags name, for its
-// members. Then it inspects the machines of the other members. If no etcd serves here, its data names them.
-func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
-	here, err := thisMachine(ctx, local.Servers)
-	if err != nil {
-		return nil, err
-	}
-	if d := here.findDistribution(f, o.DataDir); d != nil {
-		return inspectDistribution(ctx, f, d, o)
-	}
-	if len(f.Endpoints) == 0 && o.DataDir == "" {
-		f = chooseByKubernetes(ctx, f, here, o)
-	}
-	named := len(f.Endpoints) > 0
-	var containers []string // that the endpoints lead to
-	if named && f.StatefulSet == nil {
-		containers, f.Endpoints = here.findContainers(f.Endpoints)
-	} else if !named {
-		first := slices.IndexFunc(here.servers, func(s local.Server) bool {
-			return o.DataDir == "" || disk.IsSameFile(s.Flags.DataDir, o.DataDir)
-		})
-		if first < 0 {
-			return inspectDead(ctx, f, o)
-		}
-		f.Endpoints, containers = here.endpointsOf(here.servers[first]), containerOfServer(here.servers[first])
-	}
-	if err := here.refuseClosed(containers); err != nil {
-		return nil, err
-	}
-	near := here.around(containers)
-	found, cfg, err := connect(ctx, f, near, containers, o)
-	isHere := len(containers) == 0 || here.containers[containers[0]].Engine.Elsewhere == ""
-	isDown := errors.Is(err, cluster.ErrUnreachable) || errors.Is(err, cluster.ErrNoLeader)
-	switch {
-	case isHere && isDown && named && o.InOutage:
-		return inspectDeadAt(ctx, f, o, err)
-	case isHere && isDown && !named && (o.InOutage || !errors.Is(err, cluster.ErrTLS)): // else a flag can help
-		return inspectDead(ctx, f, o)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if f.StatefulSet != nil {
-		return found, nil
-	}
-	endsWithServer := func(file config.File) bool { return strings.HasPrefix(string(file), "/proc/") }
-	if tls := found.reached.TLS; slices.ContainsFunc([]config.File{tls.CA, tls.Cert, tls.Key}, endsWithServer) {
-		return nil, ChoiceError("etcd's certificates are in its container, and have other paths on this machine: name " +
-			"them with --ca, --cert and --key")
-	}
-	for i := range found.members {
-		near.assign(&found.members[i])
-	}
-	if others := here.unassigned(found.members); !named && o.DataDir == "" && len(others) > 0 {
-		return nil, ChoiceError(fmt.Sprintf(
-			"several etcd clusters run on this machine: name one with --endpoints %s or --endpoints %s",
-			safetext.Command(here.endpointOf(here.servers[0])), safetext.Command(here.endpointOf(others[0]))))
-	}
-	if err := found.assignStopped(ctx, containers); err != nil {
-		return nil, err
-	}
-	if o.InOutage && !named && o.DataDir == "" {
-		if err := found.refuseBesideStopped(ctx); err != nil {
-			return nil, err
-		}
-	}
-	return found, found.inspectOthers(ctx, cfg, o)
-}
 
 // connect asks the cluster of the flags in each way, until one works. containers are those of its endpoints.
 func connect(ctx context.Context, f config.Flags, here machine, containers []string, o Options) (found *Cluster,
