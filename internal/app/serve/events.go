@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/monitor/daemon"
@@ -192,10 +191,9 @@ func (e *events) Alerted(a daemon.Alert) {
 		return
 	}
 	e.notifier.Problem(notify.Alert{Cluster: a.Cluster, Problem: a.Problem, Since: a.Since,
-		Happens:      strings.HasSuffix(a.Name, "_failed") || strings.HasSuffix(a.Name, "_partly"),
-		Drifts:       a.Name == health.WentBack || a.Name == health.Deletion || a.Name == health.NoSpace,
-		Irreversible: strings.Contains(a.What, agents.DataLossSuspected),
-		Urgent:       a.Name == health.Quorum || a.First != "",
-		Receivers:    a.Name == daemon.Notifications,
+		Happens:   strings.HasSuffix(a.Name, "_failed") || strings.HasSuffix(a.Name, "_partly"),
+		Drifts:    a.Name == health.WentBack || a.Name == health.Deletion || a.Name == health.NoSpace,
+		Urgent:    a.Name == health.Quorum || a.First != "",
+		Receivers: a.Name == daemon.Notifications,
 	})
 }

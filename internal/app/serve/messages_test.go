@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/monitor/health"
@@ -89,8 +88,8 @@ func TestMessages(t *testing.T) {
 		"a run that dies": {observations{0: restoring, 120: seen(lost)}, "CRITICAL: dcs: lost\n|"},
 		"an empty etcd takes writes": {observations{0: empty("at 1"), 60: empty("at 2")},
 			"FIRST: dcs: copy it\nCRITICAL: dcs: at 1\n|"},
-		"rows stay lost": {observations{0: seen(problem.Problem{Name: health.Agents, What: agents.DataLossSuspected}),
-			60: {}}, "CRITICAL: dcs: DATA LOSS SUSPECTED\n|"},
+		"rows stay lost": {observations{0: seen(problem.Problem{Name: health.Agents, What: "rows", Irreversible: true}),
+			60: {}}, "CRITICAL: dcs: rows\n|"},
 		"problems end one after the other": {
 			observations{0: seen(lost, problem.Problem{Name: health.Lag, What: "lag"}), 60: fading, 120: {}},
 			"CRITICAL: dcs: lost\nCRITICAL: dcs: lag\n|RECOVERED: dcs: lost\nRECOVERED: dcs: lag\n|"},

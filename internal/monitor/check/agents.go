@@ -99,8 +99,10 @@ func (c *Result) addReports(reports []agents.Report) {
 
 // describeFailed returns the problem of a verdict that is not OK.
 func describeFailed(v agents.Verdict) health.Finding {
-	return health.NewFinding(problem.Critical, health.Agents, DescribeVerdict(v),
+	f := health.NewFinding(problem.Critical, health.Agents, DescribeVerdict(v),
 		cmp.Or(v.Next, "read the logs of these clients; etcd may be healthy without them")).About(v.Name)
+	f.Irreversible = v.Verdict == agents.DataLossSuspected
+	return f
 }
 
 // AdviseRelease returns the choice for agents that an unfinished run holds. repo can be nil.

@@ -25,10 +25,19 @@ import (
 func OpenVerdicts(restores []catalog.Run, backups []catalog.Snapshot) (open []health.Verdict) {
 	for _, r := range restores {
 		if what := DescribeUnproven(r, restores, backups); what != "" && r.Acknowledged == nil {
-			open = append(open, health.Verdict{Run: r.ID, Kind: r.Kind, Ended: r.Ended, What: what})
+			open = append(open, health.Verdict{Run: r.ID, Kind: r.Kind, Ended: r.Ended, What: what,
+				SuspectsLoss: suspectsLoss(r)})
 		}
 	}
 	return open
+}
+
+// suspectsLoss reports whether a restore or rollback has found an agent that lacks some of its data.
+func suspectsLoss(r catalog.Run) bool {
+	var report restore.Report
+	err := json.Unmarshal(r.Detail, &report)
+	hasLoss := func(v agents.Verdict) bool { return v.Verdict == agents.DataLossSuspected }
+	return err == nil && slices.ContainsFunc(report.Agents, hasLoss)
 }
 
 // DescribeUnproven returns what a restore or rollback that has ended did not prove: agents that are not back, data that

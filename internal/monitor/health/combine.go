@@ -33,6 +33,7 @@ func combine(group []Finding) Finding {
 	for i := 1; i < len(group); i++ {
 		next := group[i]
 		all.Subject, all.Fading = "", all.Fading && next.Fading
+		all.Irreversible = all.Irreversible || next.Irreversible
 		all.What += "; " + next.What
 
 		hasNewAdvice := next.Advice != "" && !slices.ContainsFunc(group[:i], next.repeatsAdviceOf)

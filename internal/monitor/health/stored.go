@@ -47,6 +47,8 @@ type Verdict struct {
 	Kind  string // of the run
 	Ended time.Time
 	What  string
+
+	SuspectsLoss bool // an agent is back without some of its data
 }
 
 // Objectives are the objectives of the cluster's owner. If a value is zero, there is no such objective.
@@ -253,9 +255,11 @@ func (j *storedJudgement) restores() {
 		j.fail(problem.Unknown, Stores, "verdicts of restores", j.VerdictsErr)
 	}
 	for _, v := range j.Verdicts {
-		j.offer(problem.Warning, Unproven, v.Run, fmt.Sprintf("%s %s of %s did not prove everything: %s", v.Kind, v.Run,
-			moment(v.Ended), v.What),
-			advice.Run("runs acknowledge", j.name, v.Run).OnlyIf("the data's owner accepts that"))
+		what := fmt.Sprintf("%s %s of %s did not prove everything: %s", v.Kind, v.Run, moment(v.Ended), v.What)
+		f := NewFinding(problem.Warning, Unproven, what, "").About(v.Run).
+			Offering(advice.Run("runs acknowledge", j.name, v.Run).OnlyIf("the data's owner accepts that"))
+		f.Irreversible = v.SuspectsLoss
+		j.problems = append(j.problems, f)
 	}
 	for _, h := range j.Holds {
 		what := fmt.Sprintf("run %s of %s began at %s and has not ended: nothing is expired", h.Run, h.Owner,

@@ -37,9 +37,6 @@ type Alert struct {
 	// Drifts marks a problem whose words change while it stays the same, as with a revision. They are not sent again.
 	Drifts bool `json:"-"`
 
-	// Irreversible marks a loss. Its end is no recovery, and is not sent.
-	Irreversible bool `json:"-"`
-
 	// Urgent sorts the problem before others of its severity.
 	Urgent bool `json:"-"`
 

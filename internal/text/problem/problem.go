@@ -22,6 +22,8 @@ type Problem struct {
 	Quiet bool `json:"-"`
 	// Fading reports that the problem seems to be ending. People get neither the problem nor its recovery yet.
 	Fading bool `json:"-"`
+	// Irreversible reports that data is lost. The end of such a problem is no recovery, and people are not notified of it.
+	Irreversible bool `json:"-"`
 }
 
 // Advise replaces the advice. Without choices, it removes it.

@@ -1,0 +1,34 @@
+package check
+
+import (
+	"encoding/json"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// Without the mark, serve would announce a recovery when lost rows are acknowledged.
+func TestLossIsIrreversible(t *testing.T) {
+	for verdict, want := range map[string]bool{agents.DataLossSuspected: true, agents.Unknown: false} {
+		v := agents.Verdict{Verdict: verdict}
+		joined := health.ByName([]health.Finding{warning(health.Agents, "another problem"), describeFailed(v)})
+		if joined[0].Irreversible != want {
+			t.Errorf("%s in the running cluster: %+v", verdict, joined)
+		}
+
+		detail, err := json.Marshal(restore.Report{Agents: []agents.Verdict{v}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		stored := health.Stored{Verdicts: OpenVerdicts([]catalog.Run{{Kind: catalog.RestoreRecords, Detail: detail}}, nil)}
+		found := stored.Judge("dcs", time.Now(), health.Objectives{})
+		if slices.ContainsFunc(found, func(f health.Finding) bool { return f.Irreversible }) != want {
+			t.Errorf("%s in the record of a restore: %+v", verdict, found)
+		}
+	}
+}
