@@ -79,11 +79,14 @@ func (c *Result) addUnusableLogin(err error) {
 	failure := diagnosis.FailureOf(err)
 	failure.IsRefusal = true
 	c.Facts.Members = []diagnosis.Member{{Name: "the members", Failure: failure}}
-	if !errors.Is(err, setting.ErrExpired) {
+
+	expired, isExpired := errors.AsType[*setting.ExpiredError](err)
+	if !isExpired {
 		c.add(health.Failure(problem.Unknown, health.Access, "members", err))
 		return
 	}
-	failure.What, failure.Advice = strings.TrimSuffix(failure.What, ": renew it"), "renew it"
+
+	failure.What, failure.Advice = expired.What, "renew it"
 	cause := diagnosis.Find(c.Facts).Causes[0]
 	c.add(health.NewFinding(problem.Critical, health.Certificate, cause.What, "").Offering(cause.Choices()...))
 }
