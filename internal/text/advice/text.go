@@ -13,7 +13,7 @@ const InDetail = ". In detail: "
 
 // Intro returns what a person must know before the command, as one sentence that ends with a colon, or "".
 func (c Choice) Intro() string {
-	effect := joinPhrases(joinPhrases(c.Note, prefixed("keeps ", c.Keeps)), prefixed("loses ", c.Loses))
+	effect := c.Effect()
 	var parts []string
 	if c.If != "" {
 		parts = append(parts, "only if "+c.If+":")
@@ -25,6 +25,11 @@ func (c Choice) Intro() string {
 		parts = append(parts, "this "+effect+":")
 	}
 	return safetext.Line(strings.Join(parts, " "))
+}
+
+// Effect returns what the command does, keeps and loses, beginning with a verb, or "".
+func (c Choice) Effect() string {
+	return joinPhrases(joinPhrases(c.Note, prefixed("keeps ", c.Keeps)), prefixed("loses ", c.Loses))
 }
 
 func prefixed(prefix, text string) string {
