@@ -137,24 +137,35 @@ func (fl *fleet) describeMachine(ctx context.Context, o *observation, member Mem
 		m.Settings = append(m.Settings, "its program is etcd "+s.Version+", and its data needs "+minor(disk.Log.Version))
 	}
 	m.ForcesNewCluster = findForceNewCluster(s)
-	for _, p := range s.Problems {
+	addHostProblems(m, member, s, disk.State)
+	return m
+}
+
+// addHostProblems adds those problems of a host to its machine that a diagnosis needs.
+func addHostProblems(m *decide.Machine, member Member, s State, disk diagnosis.DiskState) {
+	for i, p := range s.Problems {
+		isRepeated := slices.Contains(s.Problems[:i], p) // several flags can name one file
+		lacksOrigin := s.Flags != nil && p.Origin != s.Flags.From
+		// An owner that a restore only warns of still keeps etcd from starting on its present data.
+		matters := !p.Warn || disk == diagnosis.Read
+
 		switch {
-		case p.Check == decide.OwnerCheck && (!p.Warn || disk.State == diagnosis.Read):
+		case p.Check == decide.OwnerCheck && matters:
 			m.Settings = append(m.Settings, p.Detail)
 		case p.Check == decide.BootCheck:
 			m.Enable = safetext.Command("systemctl", "enable", member.Service.Systemd)
-		case p.Warn, slices.Contains(m.Certificates, p.Detail): // several flags can name one file
+		case p.Warn:
 		case p.Check == decide.UnusedDataCheck:
 			m.UnusedData = p.Detail
-		case p.Check == "tls files":
+		case p.Check == "tls files" && !isRepeated:
 			m.Certificates = append(m.Certificates, p.Detail)
-		case p.Check == "flags" && s.Flags != nil && !strings.Contains(p.Detail, s.Flags.From):
+			m.TLSFiles = append(m.TLSFiles, p.TLSFile)
+		case p.Check == "flags" && lacksOrigin:
 			m.Settings = append(m.Settings, p.Detail+" (see "+s.Flags.From+")")
 		case p.Check == "flags":
 			m.Settings = append(m.Settings, p.Detail)
 		}
 	}
-	return m
 }
 
 // describeStart returns what a person does to start a member, or "" for the unit etcd and for commands of one's own.

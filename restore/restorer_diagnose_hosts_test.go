@@ -3,10 +3,14 @@ package restore
 import (
 	"context"
 	"errors"
+	"reflect"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/diagnosis"
 )
 
 // A stalledHost never answers.
@@ -39,5 +43,25 @@ func TestFencedMachines(t *testing.T) {
 	got := fencedMachines(members, []string{"rebuilt"}, []string{"gone", "shares", "rebuilt"})
 	if want := []string{"gone", "h1", "shares"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestHostProblemsAreSortedByTheirCodes(t *testing.T) {
+	expired := Problem{Check: "tls files", Detail: "a", TLSFile: "/peer.pem"}
+	state := State{Flags: &Flags{From: "unit etcd"}, Problems: []Problem{
+		expired, expired,
+		{Check: "flags", Detail: "b", Origin: "unit etcd"},
+		{Check: "flags", Detail: "c"},
+		{Check: "flags", Detail: "d", Warn: true},
+		{Check: decide.OwnerCheck, Detail: "e", Warn: true},
+	}}
+
+	var got decide.Machine
+	addHostProblems(&got, Member{}, state, diagnosis.Read)
+
+	want := decide.Machine{Certificates: []string{"a"}, TLSFiles: []string{"/peer.pem"},
+		Settings: []string{"b", "c (see unit etcd)", "e"}}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -341,6 +341,11 @@ type Problem struct {
 	Check  string `json:"check"`
 	Detail string `json:"detail"`
 	Warn   bool   `json:"warn,omitempty"` // worth knowing, but not in the way
+
+	// TLSFile is the path of the certificate or key that the problem is about, or "".
+	TLSFile string `json:"tls_file,omitempty"`
+	// Origin is [Flags].From of the wrong settings if Detail says where they come from, or "".
+	Origin string `json:"origin,omitempty"`
 }
 
 // A Journal is a run's record beside a member's data dir. It contains the whole plan, so that any machine can continue,

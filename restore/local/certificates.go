@@ -21,14 +21,20 @@ func checkTLSFiles(as procs.Account, f *restore.Flags, now time.Time) (found []r
 	for _, file := range f.TLSFiles {
 		certs, err := as.ReadCertificates(file)
 		if err != nil && !errors.Is(err, procs.ErrOtherUser) { // else etcd may be able to read it
-			found = append(found, problem("tls files", "%v", err))
+			found = append(found, tlsProblem(file, "%v", err))
 		}
 		for _, cert := range findMissedCertificates(certs, presented, now) {
-			found = append(found, problem("tls files", "%s: the certificate of %s expired at %s", file, cert.Subject,
+			found = append(found, tlsProblem(file, "%s: the certificate of %s expired at %s", file, cert.Subject,
 				cert.NotAfter.Format(time.RFC3339)))
 		}
 	}
 	return found
+}
+
+func tlsProblem(file, format string, args ...any) restore.Problem {
+	p := problem("tls files", format, args...)
+	p.TLSFile = file
+	return p
 }
 
 // findMissedCertificates returns the expired certificates of one file that etcd cannot do without. presented are etcd's

@@ -16,6 +16,13 @@ import (
 // defaultPeerURL is what etcd advertises without a flag.
 const defaultPeerURL = "http://localhost:2380"
 
+// flagsProblem returns a problem with the settings f, whose text says where they come from.
+func flagsProblem(f *restore.Flags, format string, args ...any) restore.Problem {
+	p := problem("flags", format, args...)
+	p.Origin = f.From
+	return p
+}
+
 // compareFlags returns the differences between the running etcd and the one that would be started: the restore builds
 // the data dir for the latter.
 func compareFlags(runs, would *restore.Flags) (found []restore.Problem) {
@@ -24,7 +31,7 @@ func compareFlags(runs, would *restore.Flags) (found []restore.Problem) {
 		{"WAL dir", launch.WALDirOf(would.DataDir, runs.WALDir), launch.WALDirOf(would.DataDir, would.WALDir)},
 	} {
 		if f.runs != f.would && f.runs != "" && f.would != "" && runs.Complete {
-			found = append(found, problem("flags", "%s has %s %s, but %s would start it with %s: see which is right, "+
+			found = append(found, flagsProblem(would, "%s has %s %s, but %s would start it with %s: see which is right, "+
 				"and let both be the same", runs.From, f.what, f.runs, would.From, f.would))
 		}
 	}
@@ -40,7 +47,7 @@ func compareFlags(runs, would *restore.Flags) (found []restore.Problem) {
 func (p *memberDirs) compareWithMember(f *restore.Flags, ports []restore.Port) (found []restore.Problem) {
 	m := p.member
 	differ := func(what, configured, actual string) {
-		found = append(found, problem("flags", "%s is %s in the configuration, %s by %s", what, configured, actual, f.From))
+		found = append(found, flagsProblem(f, "%s is %s in the configuration, %s by %s", what, configured, actual, f.From))
 	}
 	if f.Name != "" && f.Name != m.Name {
 		differ("name", m.Name, f.Name)
@@ -53,7 +60,7 @@ func (p *memberDirs) compareWithMember(f *restore.Flags, ports []restore.Port) (
 		differ("wal dir", want, have)
 	}
 	if f.ForceNewCluster {
-		found = append(found, problem("flags", "--force-new-cluster is set by %s: the member would leave the others "+
+		found = append(found, flagsProblem(f, "--force-new-cluster is set by %s: the member would leave the others "+
 			"behind at its start; remove it", f.From))
 	}
 	advertised := slices.Concat(f.AdvertisePeer, f.AdvertiseClient)

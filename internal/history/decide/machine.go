@@ -20,6 +20,8 @@ type Machine struct {
 
 	// Settings and Certificates are the checks of a restore that have failed.
 	Settings, Certificates []string
+	// TLSFiles are the paths of the files that Certificates describes.
+	TLSFiles []string
 	// UnusedData is the failure of [UnusedDataCheck], or "".
 	UnusedData string
 	// ForcesNewCluster is where force-new-cluster is set, or "".

@@ -79,7 +79,7 @@ func (c *cluster) findObstaclesOf(m Member) (causes []Cause) {
 	isAffected := m.Answer != Serves || m.refuses() || m.PeerExpired
 	if files := strings.Join(machine.Certificates, "; "); files != "" && isAffected {
 		step := "do not restore; renew this file, and restart etcd there"
-		if strings.Contains(files, kubeadmDir) {
+		if slices.ContainsFunc(machine.TLSFiles, isOfKubeadm) {
 			step = renewWithKubeadm
 		}
 		add(Certificate, where+" cannot use a TLS file: "+files, c.byHand(step))

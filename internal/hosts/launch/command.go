@@ -14,7 +14,11 @@ import (
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/shell"
 	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/restore"
 )
+
+// startCommand is [Origin].From of the settings in a shell command.
+const startCommand = "start command"
 
 // forcesNewCluster matches the flag or the variable in a text for a shell, outside of comments.
 var forcesNewCluster = regexp.MustCompile(
@@ -33,8 +37,9 @@ func OfCommand(start, dataDir string, nameDir DirNamer) Forecast {
 
 	o := readStart(words, plain, dataDir, nameDir)
 	if (o.Flags == nil || !o.Flags.Complete) && forcesNewCluster.MatchString(start) {
-		o.AddProblem("flags", "force-new-cluster is in the start command, or in a file that it reads: the member would "+
-			"leave the others behind at its start; remove it")
+		o.Problems = append(o.Problems, restore.Problem{Check: "flags", Origin: startCommand,
+			Detail: "force-new-cluster is in the start command, or in a file that it reads: the member would " +
+				"leave the others behind at its start; remove it"})
 	}
 	return o
 }
@@ -51,7 +56,7 @@ func readStart(words []string, plain bool, dataDir string, nameDir DirNamer) (o 
 		}
 
 		var env []string
-		from := Origin{From: "start command", Cwd: "/", Program: program, Complete: plain, Shell: true}
+		from := Origin{From: startCommand, Cwd: "/", Program: program, Complete: plain, Shell: true}
 		for k, before := range words[:i] {
 			switch {
 			case strings.HasPrefix(before, "ETCD_"):

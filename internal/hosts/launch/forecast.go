@@ -51,23 +51,13 @@ func (o *Forecast) addCommand(args, env []string, from Origin, nameDir DirNamer)
 	}
 
 	// Settings that are not seen may repair any error, and an earlier command may write the config file.
-	report := o.AddProblem
 	mayGetFile := from.Prepared && err == nil
-	if !from.Complete || mayGetFile {
-		report = o.AddWarning
-	}
+	mayStart := !from.Complete || mayGetFile
 	err = errors.Join(err, fileErr)
 	if err != nil {
-		report("flags", "etcd would not start by %s: %s", from.From, strings.ReplaceAll(err.Error(), "\n", "; "))
+		o.Problems = append(o.Problems, restore.Problem{Check: "flags", Warn: mayStart, Origin: from.From,
+			Detail: "etcd would not start by " + from.From + ": " + strings.ReplaceAll(err.Error(), "\n", "; ")})
 	}
-}
-
-// describeFileOf returns in which file of its service a flag is written, as the end of a sentence, or "".
-func (o Forecast) describeFileOf(flag string) string {
-	if file := o.FindFileWith(flag); file != "" {
-		return "; " + o.Flags.From + " has it from " + file
-	}
-	return ""
 }
 
 // FindFileWith returns the file of the service that has the first of these flags or variables that any has, or "".

@@ -85,9 +85,15 @@ func (o Forecast) AskFlags(ctx context.Context, as procs.Account) []restore.Prob
 			}
 		}
 	}
-	return []restore.Problem{{Check: "flags", Warn: o.wrapped,
-		Detail: fmt.Sprintf("%s would not start: it does not know %s, or its value%s", program, flag,
-			o.describeFileOf(flag))}}
+
+	found := restore.Problem{Check: "flags", Warn: o.wrapped,
+		Detail: fmt.Sprintf("%s would not start: it does not know %s, or its value", program, flag)}
+	file := o.FindFileWith(flag)
+	if file != "" {
+		found.Detail += "; " + o.Flags.From + " has it from " + file
+		found.Origin = o.Flags.From
+	}
+	return []restore.Problem{found}
 }
 
 var imageTag = regexp.MustCompile(`:v?(\d+\.\d+\.\d+)`)
