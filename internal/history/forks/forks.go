@@ -15,7 +15,7 @@ import (
 // Facts are what is known without fetching the database of a disk.
 type Facts struct {
 	Source   Source
-	Disks    []lineage.Disk  // the best first; [lineage.Rank] has set their Passed
+	Disks    []lineage.Disk  // the best first; Passed is why [lineage.Rank] has passed a disk over, or ""
 	Serves   bool            // a member of the cluster serves
 	SplitOff map[string]bool // the members that have been a cluster of their own, as after --force-new-cluster
 	Restored *int64          // the revision of the source that the last restore installed; nil without a restore

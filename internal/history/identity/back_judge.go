@@ -91,8 +91,8 @@ func judgeHistory(f historyFacts) verdict {
 
 	// The revision does not count changes of users and roles. They may be missing only in a stored line that needs no
 	// confirmation and is not the backup's, such as the line of a restore.
-	mustHaveUsers := f.isNewLine || f.isInLineOfBackup() || f.isUnconfirmedLine()
-	if mustHaveUsers && f.ask.lacksUsers() {
+	mayLackUsers := f.isInOtherStoredLine() && !f.isUnconfirmedLine()
+	if !mayLackUsers && f.ask.lacksUsers() {
 		return lacksUsers
 	}
 
@@ -108,8 +108,8 @@ func judgeHistory(f historyFacts) verdict {
 
 	// A jump of the revision shows a restore by hand, unless the cluster is in another line than the backup, and that
 	// line was opened by a restore or has backups of its own.
-	isJumpUnexpected := f.isNewLine || f.isInLineOfBackup() || f.isRecordedLine
-	if isJumpUnexpected && f.hasJumped() {
+	lineExplainsJump := f.isInOtherStoredLine() && !f.isRecordedLine
+	if f.hasJumped() && !lineExplainsJump {
 		return judgeRestoreByHand(f)
 	}
 
@@ -182,6 +182,9 @@ func (f historyFacts) leavesLine(v verdict) bool {
 
 func (f historyFacts) isInLineOfBackup() bool { return f.line.Line == f.backup.Line }
 func (f historyFacts) hasCaptured() bool      { return f.reached > f.backup.Revision }
+
+// isInOtherStoredLine reports whether the line is stored, and is not the line of the backup.
+func (f historyFacts) isInOtherStoredLine() bool { return !f.isNewLine && !f.isInLineOfBackup() }
 
 // isUnconfirmedLine reports whether the line is stored, began empty or on other machines, and was not accepted.
 func (f historyFacts) isUnconfirmedLine() bool { return !f.isNewLine && f.line.Unconfirmed() }

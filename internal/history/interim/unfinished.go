@@ -29,7 +29,7 @@ type Run struct {
 
 // A Command is what the present command asks for, compared with an unfinished run.
 type Command struct {
-	IsLiveDrill     bool
+	IsLiveDrill     bool // the command itself asks for a live drill
 	ReplacesHealthy bool // --replace-healthy
 	HasOtherSource  bool
 	HasOtherVersion bool // of etcd
@@ -135,7 +135,8 @@ func JudgeUnfinished(ctx context.Context, run Run, ask Inspector) (Verdict, erro
 // judgeOpened judges a run whose new cluster may have taken writes. It cannot begin again, so it is kept or ended.
 func judgeOpened(ctx context.Context, run Run, hosts Hosts, ask Inspector) (Verdict, error) {
 	obstacle := findObstacle(ctx, run, hosts, ask)
-	if obstacle == "" && !hosts.NeedsNewHold && !hosts.IsOtherStopped {
+	dependsOnCluster := hosts.NeedsNewHold || hosts.IsOtherStopped
+	if obstacle == "" && !dependsOnCluster {
 		return Verdict{Action: Keep}, nil
 	}
 

@@ -94,7 +94,8 @@ func FindWrites(plan Plan, disks []lineage.Disk, listStores func() (Stored, erro
 	return Writes{Doubt: &Doubt{Unchanged: unchanged, SilentStores: stored.Silent}}, nil
 }
 
-// hasNewLogEntry reports whether a raft log has a last change of keys, users or roles, and the plan saw another one.
+// hasNewLogEntry reports whether the last change of keys, users or roles in a raft log differs from what the plan saw.
+// A log without any such change shows nothing new.
 func (p Plan) hasNewLogEntry(d lineage.Disk) bool {
 	if d.Log.Change == 0 {
 		return false
