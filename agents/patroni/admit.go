@@ -91,9 +91,13 @@ func decideAdmission(f admissionFacts) admission {
 	}
 
 	// While the pause stays for a volume, it keeps other nodes down. No one should be asked to start these by hand.
+	// The risk remains, because the node that could be cloned is silent or has lost its volume, and so stays missing.
 	c := f.choice
 	if f.awaitsVolume() {
-		isKeptDown := func(n contender) bool { return n.isDown() && !n.isGone() }
+		isKeptDown := func(n contender) bool {
+			hasLostVolume := n.isGone()
+			return n.isDown() && !hasLostVolume
+		}
 		c.missing = slices.DeleteFunc(slices.Clone(c.missing), isKeptDown)
 	}
 
@@ -107,7 +111,7 @@ func decideAdmission(f admissionFacts) admission {
 
 	// With a risk, a release needs a flag, and always the time to register.
 	canRelease := c.best != nil && !c.isBarred()
-	areMissingGone := areAllAt(c.missing, f.gone)
+	areMissingGone := areAllAt(c.missing, f.gone) // false if no node is missing
 	if canRelease && f.hasWaited {
 		if areMissingGone {
 			return admission{action: releaseWithoutGone, choice: c}

@@ -48,7 +48,8 @@ const (
 	noFormerPrimary    doubtKind = "no-former-primary"   // no node is known to have led the newest reported timeline
 )
 
-// choose returns the node that was the primary last. then is the last promotion that was known before etcd opened.
+// choose returns the most advanced node that may be promoted, and why it may lack rows of the last primary. That node
+// can be a replica. then is the last promotion that was known before etcd opened.
 //
 // A primary has every row that its replicas have. So if it is proven to be the last one, no other node has to answer.
 // Otherwise all nodes must report their positions, and one on the newest timeline must have been a primary: if none
@@ -146,7 +147,7 @@ func findDoubt(ranked ranking, all []contender, then promotion) doubt {
 		return doubt{kind: noPosition}
 	}
 
-	// A node that answers would lose rows.
+	// A node that answers would lose rows. first differs from best only if its tags forbid a promotion.
 	first, best := ranked.nodes[0], ranked.best()
 	if best == nil || best.Position.less(ranked.top) {
 		return doubt{kind: promotionForbidden, node: first}
@@ -194,7 +195,7 @@ func findUnknownTimeline(nodes []contender, then promotion) int64 {
 }
 
 // isUnaccounted reports whether the promotion began a later timeline than that of top, and its node does not report a
-// position. If it does, the timelines have begun again, as after an upgrade.
+// position. If that node reports one, the timelines have begun again, as after an upgrade.
 func (p promotion) isUnaccounted(top position, nodes []contender) bool {
 	return top.Timeline > 0 && top.Timeline < p.Timeline &&
 		!slices.ContainsFunc(nodes, func(n contender) bool { return n.Name == p.Leader && n.tells() })

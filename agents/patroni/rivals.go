@@ -28,7 +28,7 @@ func findRivals(candidate contender, nodes []contender, then promotion) (rivals 
 type candidacy struct {
 	candidate contender
 	others    []contender
-	then      promotion // the last one that was known before etcd opened
+	then      promotion // the last promotion that was known before etcd opened
 }
 
 // isRival reports whether the position of another node shows that it may have rows which the candidate lacks.

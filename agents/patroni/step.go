@@ -48,9 +48,12 @@ func (r *release) findAcceptance(s *scope, h hold) acceptance {
 
 // stepFacts are all that decideStep knows.
 type stepFacts struct {
-	hold    hold // with a record of split
-	flag    acceptance
-	givesUp bool // this call has the flag, and has not used it to accept a system identifier
+	hold hold       // already records the field split, or else an earlier split
+	flag acceptance // of --accept-unverified
+
+	// givesUp means that this call may give up lost nodes and their rows. The call has the flag, and has not used it
+	// to accept a system identifier.
+	givesUp bool
 
 	hasWaited  bool // the nodes have had registerTime to find etcd
 	hasMembers bool // a node is registered in etcd
@@ -154,7 +157,8 @@ func (f stepFacts) hasOpenSplit() bool {
 
 	// The flag names no side. So it counts only if the successor's side is off, or a node leads already.
 	isSideChosen := !f.split.otherSideAnswers || f.hasLeader
-	return !f.givesUp || !isSideChosen
+	isResolved := f.givesUp && isSideChosen
+	return !isResolved
 }
 
 // takeStep returns the changes of a step, and what the scope then waits for.
