@@ -67,7 +67,8 @@ func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []c
 	}
 	s.line.Empty = true
 	h.Line = s.line
-	alerts = append(alerts, h.WentBack+". The new backup does not become the latest: "+h.Advice(r.Cluster))
+	alerts = append(alerts, h.WentBack+". The new backup does not become the latest: "+
+		h.Advice(advice.CallOf(ctx), r.Cluster))
 	return []string{strings.Join(alerts, "; ")}
 }
 
@@ -106,17 +107,18 @@ func (r *backupRun) leaveLine(ctx context.Context, s *clusterState, m cluster.Me
 	h := identity.Contradicted(lines, s.line, last, *r.seen)
 	s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
 	r.alert("a new history has begun without a restore: " + h.Line.Reason)
-	r.doubtLine(s, m)
+	r.doubtLine(ctx, s, m)
 	return errNewLine
 }
 
 // doubtLine makes a new line unconfirmed if m, whose database contradicts the last backup, began empty.
-func (r *backupRun) doubtLine(s *clusterState, m cluster.MemberStatus) {
+func (r *backupRun) doubtLine(ctx context.Context, s *clusterState, m cluster.MemberStatus) {
 	if s.line.Empty || !identity.BeganEmpty(m) {
 		return
 	}
 	s.line.Empty = true
-	r.alert("the new backup does not become the latest: " + identity.Continuity{Line: s.line}.Advice(r.Cluster))
+	r.alert("the new backup does not become the latest: " +
+		identity.Continuity{Line: s.line}.Advice(advice.CallOf(ctx), r.Cluster))
 }
 
 // isElsewhere reports whether a line may be another cluster's.

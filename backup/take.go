@@ -219,7 +219,7 @@ func (r *backupRun) streamAndCheck(ctx context.Context, source *clusterState, m 
 		if !source.newLine {
 			return manifest, facts, r.leaveLine(ctx, source, m, *previous)
 		}
-		r.doubtLine(source, m)
+		r.doubtLine(ctx, source, m)
 	}
 	r.seen.Revision = max(r.seen.Revision, report.Revision)
 	manifest = r.describe(source, m, storageVersion, report)

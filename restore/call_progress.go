@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/store/failure"
 )
 
 // stageClock measures the stages of a run while it forwards them to the progress.
@@ -76,8 +77,8 @@ func (r *call) announce(format string, args ...any) (end func()) {
 type narrator interface {
 	// Begin is called before a plan changes anything. It shows the warnings of the plan.
 	Begin(plan Plan, resumed bool)
-	// Note shows notes that the report will have, too.
-	Note(notes ...string)
+	// Warn shows a note that the report will have, too.
+	Warn(note failure.Note)
 	// Waiting gets each preliminary verdict. Calls can run at once.
 	Waiting(agents.Verdict)
 }

@@ -15,7 +15,7 @@ import (
 
 // requestFor returns what the person has asked for, as package decide reads it.
 func (r *call) requestFor(action decide.Action) decide.Request {
-	q := decide.Request{Action: action, Cluster: r.Cluster, Program: r.Command}
+	q := decide.Request{Action: action, Cluster: r.Cluster, Program: r.Command, Call: r.Call}
 	if e := r.Elsewhere; e != nil {
 		q.Target = append([]string{e.Cluster}, e.Flags...)
 	}

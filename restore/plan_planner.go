@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/requorum/requorum/agents"
@@ -18,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -234,8 +234,7 @@ func (p *Plan) addHistory(history *storedHistory, o *observation, src *databaseS
 		p.listed[fmt.Sprint(s.Name, s.End().Last)] = true
 	}
 	if history.err != nil {
-		// In one line, the default output shows a cause once, although each listing has met it.
-		p.Notes = append(p.Notes, "not every store answered: "+strings.ReplaceAll(history.err.Error(), "\n", " · "))
+		p.noteFailure(failure.Notef("not every store answered: %v", history.err).InOneLine())
 	}
 }
 

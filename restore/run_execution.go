@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/sys/silence"
 )
 
@@ -342,13 +343,13 @@ func (x *execution) savePlan(ctx context.Context) error {
 }
 
 func (x *execution) addNote(format string, args ...any) {
-	n := fmt.Sprintf(format, args...)
+	n := failure.Notef(format, args...)
 	if x.narrator() != nil {
-		x.narrator().Note(n)
+		x.narrator().Warn(n)
 	} else {
-		x.Log.Warn(n)
+		x.Log.Warn(n.Text, n.Attr())
 	}
-	x.plan.noteOnce(n)
+	x.plan.noteOnce(n.Text)
 }
 
 // noteEvent adds a note to the present step about what others did meanwhile.

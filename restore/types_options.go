@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/k8s/application"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
 	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -100,8 +101,9 @@ type Options struct {
 	// Needed: how this program is called for this cluster's configuration, for the commands that messages name:
 	// "requorum -c FILE".
 	Command  string
-	Etcdctl  string // the same for etcdctl, with the flags to connect to this cluster; default "etcdctl"
-	Version  string // of this program, for records
+	Call     advice.Call // completes suggested commands, for requorum's own packages
+	Etcdctl  string      // the same for etcdctl, with the flags to connect to this cluster; default "etcdctl"
+	Version  string      // of this program, for records
 	Progress Progress
 	Log      *slog.Logger
 	Now      func() time.Time

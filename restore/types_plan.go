@@ -8,6 +8,7 @@ import (
 	"github.com/requorum/requorum/internal/history/effect"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/k8s/locks"
+	"github.com/requorum/requorum/internal/store/failure"
 )
 
 // PlanKind is the kind of a plan.
@@ -53,6 +54,8 @@ type Plan struct {
 	Disks map[string]RaftLog `json:"disks,omitzero"`
 	// listed are the ids of the backups that the plan saw, and the ends of the streams. A resumed run has none.
 	listed map[string]bool
+	// quoted has the error that each note quotes, if this process has made the note.
+	quoted map[string]error
 	// survivesKill is [observation.survivesKill] at the time of the plan. It is false for a resumed run.
 	survivesKill bool
 
@@ -302,3 +305,15 @@ type liveState struct {
 	// Failure is why the source has become the old disks, or "".
 	Failure string `json:"failure,omitempty"`
 }
+
+// noteFailure adds a note once, and remembers the error that it quotes.
+func (p *Plan) noteFailure(n failure.Note) {
+	if p.quoted == nil {
+		p.quoted = map[string]error{}
+	}
+	p.quoted[n.Text] = n.Err
+	p.noteOnce(n.Text)
+}
+
+// ErrorOfNote returns the error that one of the notes quotes, or nil.
+func (p *Plan) ErrorOfNote(note string) error { return p.quoted[note] }

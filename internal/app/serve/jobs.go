@@ -18,6 +18,7 @@ import (
 	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/upkeep/defrag"
 	"github.com/requorum/requorum/internal/upkeep/mirror"
 	"github.com/requorum/requorum/schedules"
@@ -100,7 +101,7 @@ func (c clusterWork) expire(ctx context.Context, log *slog.Logger, run string) (
 	policy, _ := c.Config.Policy()
 	result, err := backup.Expire(cache.Allow(ctx), policy, false, o)
 	if errors.Is(err, backup.ErrUnusual) {
-		err = fmt.Errorf("%w; if that is right: requorum expire %s --accept-unusual", err, c.Config.Name)
+		err = fmt.Errorf("%w; if that is right: %s", err, advice.Mention(ctx, "expire", c.Config.Name, "--accept-unusual"))
 	}
 	for _, v := range result.Verdicts {
 		switch {

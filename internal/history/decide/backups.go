@@ -96,7 +96,7 @@ func findUnseenBackups(f Facts, r Request) (all []Finding) {
 		all = append(all, Finding{
 			What: fmt.Sprintf("backup %s was taken while %s was out of sight, so it may be of another history", second, first),
 			Risk: "if the cluster was started empty or on old disks between them, each lacks data of the other; see: " +
-				r.Command("diff", first.ID, second.ID).String(),
+				r.mention(r.Command("diff", first.ID, second.ID)),
 			states: append(f.alternativeDisks(), f.ofBackup(*f.Stores.Latest), f.ofBackup(other)),
 		})
 	}
@@ -168,7 +168,7 @@ func findBrokenChanges(f Facts, r Request) []Finding {
 	return []Finding{{
 		What: f.Stores.Break,
 		Risk: "the changes behind the gap are not restored. If a store or an object is missing or unreadable, repair " +
-			"that first; otherwise read them with: " + r.Command("log").With(since, advice.Switch("--values")).String(),
+			"that first; otherwise read them with: " + r.mention(r.Command("log").With(since, advice.Switch("--values"))),
 		states: []candidate{f.ofSource()},
 	}}
 }

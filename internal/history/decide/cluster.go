@@ -256,7 +256,7 @@ func findMayServe(f Facts, r Request) (all []Finding) {
 			What: fmt.Sprintf("it is unknown whether cluster %s serves; %d of its %d members may, and could not be asked: %s",
 				r.Cluster, len(unknown), len(voters), unknown),
 			Risk: "if it serves, it is stopped, and everything written since the backup is lost; repair the connection " +
-				"and look first: " + r.Command("check").String(),
+				"and look first: " + r.mention(r.Command("check")),
 		}
 		if gone := unknown.unstoppable(); voters.Fence(gone.Names()).Quorum() == QuorumNo {
 			found.answers = giveUp(gone)

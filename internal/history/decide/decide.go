@@ -28,6 +28,8 @@ type Finding struct {
 	otherwise []advice.Choice // other commands, which lose more
 
 	runsOtherState bool // a healthy cluster serves another revision than that of the source
+
+	call advice.Call // completes the commands in its text
 }
 
 // A Decision is what the rules have found.
@@ -47,7 +49,7 @@ func Assess(f Facts, r Request) Decision {
 		}
 		for _, found := range rule.find(f, r) {
 			found.Rule, found.Harm, found.Outcome = rule.id, rule.harm, rule.outcome
-			found.Answer = offer(f, r, found)
+			found.Answer, found.call = offer(f, r, found), r.Call
 			d.Findings = append(d.Findings, found)
 			if found.Outcome != Warn {
 				obstacles = append(obstacles, found)
@@ -108,7 +110,7 @@ func (d Decision) Warnings() []Finding {
 func (f Finding) flags() string {
 	own := slices.DeleteFunc(slices.Clone(f.Answer.Choices), func(c advice.Choice) bool { return !c.Command.Repeats() })
 	if len(own) == 0 {
-		return f.Answer.String()
+		return f.Answer.Map(f.call.Complete).String()
 	}
 	for i, c := range own {
 		if len(c.Command.Flags) > 0 { // programs append them to their command
@@ -123,8 +125,8 @@ func (f Finding) String() string {
 	if len(f.Answer.Choices) == 0 {
 		return f.What + "; " + f.Risk
 	}
-	text := f.What + "; " + f.Risk + ": " + f.Answer.Choices[0].String()
-	for _, c := range f.otherwise {
+	text := f.What + "; " + f.Risk + ": " + f.Answer.Map(f.call.Complete).Choices[0].String()
+	for _, c := range advice.Of(f.otherwise...).Map(f.call.Complete).Choices {
 		if c.If != "" {
 			text += "; if " + c.If + ": " + c.String()
 		}

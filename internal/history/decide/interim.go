@@ -119,7 +119,7 @@ func planAnew(keeps string) []advice.Choice {
 
 func (i Interim) overtaken(r Request) Finding {
 	return Finding{What: i.DescribeWrites(), answers: planAnew("the new writes"),
-		Risk: "these writes would be lost; see whether the cluster serves: " + r.Command("check").String()}
+		Risk: "these writes would be lost; see whether the cluster serves: " + r.mention(r.Command("check"))}
 }
 
 func findOvertaken(f Facts, r Request) []Finding {

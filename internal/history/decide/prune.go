@@ -26,7 +26,7 @@ func findUnprovenRun(f Facts, r Request) []Finding {
 		answers: allowIf("the cluster and its clients work", "the rollback of run "+dirs.Run, unproven.flag()),
 	}
 	if dirs.CanReturn {
-		found.Risk += "; as long as the dirs exist, this returns to them: " + r.Command("rollback", dirs.Run).String()
+		found.Risk += "; as long as the dirs exist, this returns to them: " + r.mention(r.Command("rollback", dirs.Run))
 	}
 	return []Finding{found}
 }

@@ -29,7 +29,9 @@ type Request struct {
 	// Program and Target are for the commands that are offered. Target has the arguments that name the cluster, if its
 	// name is not enough.
 	Program string
-	Target  []string
+	// Call completes the commands that stand in sentences. Those of offers are completed where they are printed.
+	Call   advice.Call
+	Target []string
 }
 
 // An answer is a flag, or a kind of its values, that lets a command pass a rule.
@@ -117,6 +119,9 @@ func (r Request) Command(verb string, args ...string) advice.Command {
 	}
 	return advice.Command{Program: r.Program, Verb: verb, Args: slices.Concat(target, args)}
 }
+
+// mention returns a command for use in a sentence.
+func (r Request) mention(c advice.Command) string { return r.Call.Complete(c).String() }
 
 // joinGone returns the flags with --gone for each member that both --without and --fenced name. Only restore has it.
 func (r Request) joinGone(flags []advice.Flag) (joined []advice.Flag) {

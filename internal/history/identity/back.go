@@ -34,8 +34,8 @@ type Continuity struct {
 }
 
 // Advice returns the two commands between which a person must choose if the cluster with this name went back.
-func (h Continuity) Advice(name string) string {
-	return advice.Of(advice.Run("repair", name), h.OfferAccept(name)).Sentence()
+func (h Continuity) Advice(call advice.Call, name string) string {
+	return advice.Of(advice.Run("repair", name), h.OfferAccept(name)).Map(call.Complete).Sentence()
 }
 
 // OfferRestore returns the choice to undo that the cluster with this name went back, if all its members serve.

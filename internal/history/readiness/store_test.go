@@ -41,8 +41,8 @@ func TestLastResult(t *testing.T) {
 		if err := Save(t.Context(), stores, step.saved); err != nil {
 			t.Fatal(err)
 		}
-		if last, err := Load(t.Context(), stores, "dcs", "", now); err != nil || last.Describe(now) != step.want {
-			t.Errorf("after %s: %s, %v; want %s", step.saved.Summary(), last.Describe(now), err, step.want)
+		if last, err := Load(t.Context(), stores, "dcs", "", now); err != nil || last.Describe(nil, now) != step.want {
+			t.Errorf("after %s: %s, %v; want %s", step.saved.Summary(), last.Describe(nil, now), err, step.want)
 		}
 	}
 	var keys []string

@@ -45,8 +45,8 @@ func (s State) headline() string {
 	return s.Text()
 }
 
-// Write writes the parts for a person. program calls requorum in the advice; it can be empty.
-func (r *Result) Write(w io.Writer, program string) {
+// Write writes the parts for a person. call completes the commands in the advice.
+func (r *Result) Write(w io.Writer, call advice.Call) {
 	last := "" // one obstacle can keep several parts from being tried
 	for _, p := range r.Parts {
 		safetext.Linef(w, "  %-9s %s", p.Subject, p.State.headline())
@@ -57,7 +57,7 @@ func (r *Result) Write(w io.Writer, program string) {
 			last = f.String()
 			safetext.Linef(w, "    %s: %s", f.State.Text(), f)
 			if f.Offer != nil {
-				fmt.Fprint(w, f.Offer.Through(program).List("      try"))
+				fmt.Fprint(w, f.Offer.Map(call.Complete).List("      try"))
 			}
 		}
 	}
@@ -86,12 +86,12 @@ func (p Part) HasAge() bool {
 }
 
 // Describe returns the states with their ages in one line, and the command that tries what was not tried.
-func (r *Result) Describe(now time.Time) string {
+func (r *Result) Describe(call advice.Call, now time.Time) string {
 	var parts []string
 	try := ""
 	for _, p := range r.Parts {
 		if parts = append(parts, p.describe(now)); !p.isAnswered() {
-			try = "; " + advice.CheckConfig().String() + " tries it"
+			try = "; " + call.Mention("config check") + " tries it"
 		}
 	}
 	return strings.Join(parts, ", ") + try

@@ -22,7 +22,7 @@ func TestOneObstacleIsWrittenOnce(t *testing.T) {
 	r.Add(Hosts, tryAgain("plan", "no login"))
 	r.Add(Clients, tryAgain("plan", "no login"))
 	var out strings.Builder
-	r.Write(&out, "")
+	r.Write(&out, nil)
 	if text := out.String(); strings.Count(text, "no login") != 1 || !strings.HasSuffix(text, "clients   not tried\n") {
 		t.Errorf("got:\n%s", text)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
@@ -101,7 +102,10 @@ func (t Target) StoredUntil(ctx context.Context) catalog.Moment {
 // checkCapture adds the problems of the captured changes, and returns what [health.Stored] needs of them.
 func (t Target) checkCapture(ctx context.Context, repo *repository.Repository, at head, r *Result) health.Changes {
 	warn := func(try advice.Choice, format string, args ...any) {
-		r.warn(health.Capture, fmt.Sprintf(format, args...), try)
+		note := failure.Notef(format, args...)
+		found := warning(health.Capture, note.Text, try)
+		found.Err = note.Err
+		r.add(found)
 	}
 	c := t.cover(ctx, repo, at)
 	switch end := c.listed.End(c.newest.Line, c.backups).Last; {

@@ -10,6 +10,7 @@ import (
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/catalog"
@@ -81,7 +82,12 @@ type Entry struct {
 	Offer    *advice.Offer    `json:"choices,omitempty"`
 	// Brief is Offer with requorum repair in the place of the command that repair would run.
 	Brief *advice.Offer `json:"-"`
+
+	err error // that What quotes, or nil
 }
+
+// Note returns What with the error that it quotes.
+func (e Entry) Note() failure.Note { return failure.Note{Text: e.What, Err: e.err} }
 
 func (c *Result) add(problems ...health.Finding) { c.found = append(c.found, problems...) }
 
@@ -104,7 +110,7 @@ func (c *Result) finish(command string) {
 			f.Advise(f.Offer.Through(command).Choices...)
 		}
 		c.Problems = append(c.Problems,
-			Entry{Severity: f.Severity, Name: f.Name, What: f.What, Advice: f.Advice, Offer: f.Offer, Brief: brief})
+			Entry{Severity: f.Severity, Name: f.Name, What: f.What, Advice: f.Advice, Offer: f.Offer, Brief: brief, err: f.Err})
 		c.First = cmp.Or(c.First, f.First)
 	}
 	c.OK = c.Worst() == ""

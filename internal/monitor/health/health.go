@@ -69,6 +69,7 @@ var Names = []string{
 type Finding struct {
 	problem.Problem
 	Subject string // the endpoint or backup that it is about, or ""
+	Err     error  // the error that What quotes, or nil
 
 	degree  int      // of two with the same severity, the higher one is worse
 	members []string // that What names
@@ -125,6 +126,7 @@ func Worst(problems []Finding) problem.Severity {
 // Failure returns the problem for an error, with the advice in the error.
 func Failure(severity problem.Severity, name, what string, err error) Finding {
 	p := NewFinding(severity, name, fmt.Sprintf("%s: %v", what, err), "")
+	p.Err = err
 	if e, ok := errors.AsType[*cluster.Error](err); ok {
 		p.What, p.Advice = what+": "+e.Endpoint+": "+e.What, e.Advice
 	}

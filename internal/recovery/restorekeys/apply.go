@@ -7,6 +7,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/internal/upkeep/safetycopy"
 	"github.com/requorum/requorum/storage/catalog"
@@ -47,7 +48,7 @@ func Apply(ctx context.Context, f *state.Finder, client *cluster.Client, to safe
 			f.Say("%s was changed meanwhile, and stays as it is", safetext.Line(s.Key()))
 		case TooLarge:
 			f.Say("%s is too large for a transaction, and stays as it is: raise etcd's --max-request-bytes, "+
-				"or pipe requorum get --print-value-only into etcdctl put", safetext.Line(s.Key()))
+				"or pipe %s into etcdctl put", safetext.Line(s.Key()), advice.Mention(ctx, "get", "--print-value-only"))
 		}
 		o.Left++
 	}

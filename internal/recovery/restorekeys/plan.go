@@ -90,8 +90,8 @@ func Show(out io.Writer, steps []Step) error {
 func Plan(ctx context.Context, f *state.Finder, client *cluster.Client, r Request) (steps []Step, unseen bool,
 	err error) {
 	if r.Undo && (!r.Point.Partial() || r.Point.Past) {
-		return nil, false, fmt.Errorf("%w: --undo needs the ID that restore-keys printed, which requorum list also shows; "+
-			"for other states, give --at", catalog.ErrReference)
+		return nil, false, fmt.Errorf("%w: --undo needs the ID that restore-keys printed, which %s also shows; "+
+			"for other states, give --at", catalog.ErrReference, advice.Mention(ctx, "list"))
 	}
 	if !r.Undo && r.Point.Partial() { // it does not know the other keys
 		return nil, false, r.Point.RefusePartial()

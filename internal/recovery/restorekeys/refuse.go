@@ -50,11 +50,11 @@ func refuseForeign(ctx context.Context, f *state.Finder, client *cluster.Client,
 // member decides the conditions of a transaction by itself, so only some would write the keys.
 func refuseDiverged(ctx context.Context, client *cluster.Client, all []cluster.MemberStatus, r Request) error {
 	if mixed := cluster.MixedClusters(all); mixed != "" {
-		return fmt.Errorf("%s; requorum check %s shows how to repair that first", mixed, r.Cluster)
+		return fmt.Errorf("%s; %s shows how to repair that first", mixed, advice.Mention(ctx, "check", r.Cluster))
 	}
 	if d := client.CompareData(ctx, all); d.What != "" {
-		return fmt.Errorf("the members have different data (%s); requorum check %s shows how to repair that first",
-			d.What, r.Cluster)
+		return fmt.Errorf("the members have different data (%s); %s shows how to repair that first",
+			d.What, advice.Mention(ctx, "check", r.Cluster))
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
@@ -28,6 +29,9 @@ type Writer struct {
 	Now                time.Time // in the zone of the reader
 	Undo               string    // the command that rolls the run back
 	Gone               []string  // the members of which the caller has said that they are given up
+
+	// Shorten leaves out of a note what the command has printed already. It can be nil.
+	Shorten func(failure.Note) string
 
 	plan      restore.Plan
 	resumes   bool
@@ -68,12 +72,23 @@ func (w *Writer) areGone(members []string) bool {
 // Note writes notes of the run.
 func (w *Writer) Note(notes ...string) {
 	for _, note := range notes {
-		label := "note:"
-		note = cmp.Or(w.plan.ShortNotes[note], note)
-		for text := range strings.Lines(note) { // such as commands
-			w.line("  %s %s", label, strings.TrimSpace(text))
-			label = "     "
-		}
+		w.Warn(failure.Note{Text: cmp.Or(w.plan.ShortNotes[note], note), Err: w.plan.ErrorOfNote(note)})
+	}
+}
+
+// Warn writes a note, unless it was written before.
+func (w *Writer) Warn(note failure.Note) {
+	if !w.isNew(note.Text) {
+		return
+	}
+	if w.Shorten != nil {
+		note.Text = w.Shorten(note)
+	}
+
+	label := "note:"
+	for text := range strings.Lines(note.Text) { // such as commands
+		w.line("  %s %s", label, strings.TrimSpace(text))
+		label = "     "
 	}
 }
 

@@ -61,6 +61,7 @@ type Plan struct {
 	Steps []*Step // in the order of their creation
 
 	options Options
+	call    advice.Call
 	api     API
 	ids     map[string]objects.ID // of all objects in the past state, by uid
 	steps   map[objects.ID]*Step
@@ -77,7 +78,8 @@ type Options struct {
 
 // NewPlan compares what belongs to an object in the past with what exists now. It changes nothing.
 func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, o Options) (*Plan, error) {
-	p := &Plan{Past: past, options: o, api: api, ids: map[string]objects.ID{}, steps: map[objects.ID]*Step{}}
+	p := &Plan{Past: past, options: o, call: advice.CallOf(ctx), api: api,
+		ids: map[string]objects.ID{}, steps: map[objects.ID]*Step{}}
 	belongs, err := p.findMembers(ctx, r)
 	if err != nil {
 		return nil, err
@@ -298,7 +300,7 @@ func (p *Plan) keep(s *Step) {
 
 // getCommand returns the command that shows the past object.
 func (p *Plan) getCommand(s *Step) string {
-	return fmt.Sprintf("requorum kube get %s %s --at %s -o yaml", p.Cluster, s.ID, p.Ref())
+	return p.call.Mention("kube get") + fmt.Sprintf(" %s %s --at %s -o yaml", p.Cluster, s.ID, p.Ref())
 }
 
 // findMissing returns the fields of the past object that the existing one does not contain.

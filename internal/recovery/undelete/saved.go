@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/history/objects"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/k8s/kubeapi"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/upkeep/safetycopy"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -128,6 +129,6 @@ func Saved(ctx context.Context, r *objects.Reader, p state.Point) (Past, error) 
 			}
 		}
 	}
-	return Past{}, fmt.Errorf("%w: --undo needs the ID that --overwrite printed, which requorum list also shows; "+
-		"for other states, give KIND/NAME and --at", catalog.ErrReference)
+	return Past{}, fmt.Errorf("%w: --undo needs the ID that --overwrite printed, which %s also shows; "+
+		"for other states, give KIND/NAME and --at", catalog.ErrReference, advice.Mention(ctx, "list"))
 }

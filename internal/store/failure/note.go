@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 )
 
 // A Note is a message for a person, with the errors that it quotes.
@@ -23,6 +24,15 @@ func Notef(format string, args ...any) Note {
 		}
 	}
 	return Note{Text: fmt.Sprintf(format, args...), Err: errors.Join(quoted...)}
+}
+
+// lineSeparator replaces the line breaks of a note in one line.
+const lineSeparator = " · "
+
+// InOneLine returns the note without line breaks.
+func (n Note) InOneLine() Note {
+	n.Text = strings.ReplaceAll(n.Text, "\n", lineSeparator)
+	return n
 }
 
 // Attr carries the errors of the note through a log whose message is the note. The handlers of package slog print

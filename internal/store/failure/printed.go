@@ -63,7 +63,7 @@ func (e *editor) shortenFailure(failure *storage.Error, describe func(*storage.E
 
 func (e *editor) shortenListing(listing *Listing) {
 	if consistsOf(listing, e.printed.has) {
-		wasOwnLine := e.replace("\n"+listing.Error(), "")
+		wasOwnLine := e.replace("\n"+listing.Error(), "") || e.replace(lineSeparator+listing.Error(), "")
 		if wasOwnLine {
 			return
 		}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
@@ -168,7 +169,7 @@ func (g *Guard) Audit(ctx context.Context) (found []problem.Problem) {
 		newKeys+"; if a machine of yours took them, add its signer to signers in this configuration; on that machine, "+
 			"this prints it: "+AddSigner(g.Cluster))
 	add(problem.Warning, doubted, "backups are marked as failed without a valid signature",
-		safetext.Command("requorum", "verify", g.Cluster, "--all"))
+		advice.Mention(ctx, "verify", g.Cluster, "--all"))
 	if !g.Requires() || s.Unlisted != nil || s.denied && len(s.signed) == 0 {
 		return found
 	}

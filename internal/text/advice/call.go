@@ -3,8 +3,21 @@ package advice
 import "context"
 
 // A Call gives a suggested command the options with which the present call has found its cluster: -c FILE, or flags
-// such as --store.
+// such as --store. With the nil Call, as in another program, commands stay as they are.
 type Call func(Command) Command
+
+// Complete returns a command with the options of the call.
+func (call Call) Complete(c Command) Command {
+	if call == nil {
+		return c
+	}
+	return call(c)
+}
+
+// Mention returns a complete command for use in a sentence. words follow the verb.
+func (call Call) Mention(verb string, words ...string) string {
+	return call.Complete(Command{Verb: verb, Args: words, IsGlobal: len(words) == 0}).String()
+}
 
 type callKey struct{}
 
@@ -13,17 +26,10 @@ func WithCall(ctx context.Context, call Call) context.Context {
 	return context.WithValue(ctx, callKey{}, call)
 }
 
-// CallOf returns the call of a context. Without one, as in another program, commands stay as they are.
+// CallOf returns the call of a context, or nil.
 func CallOf(ctx context.Context) Call {
-	if call, ok := ctx.Value(callKey{}).(Call); ok {
-		return call
-	}
-	return func(c Command) Command { return c }
-}
-
-// Mention returns a command for use in a sentence, with the options of the call. words follow the verb.
-func (call Call) Mention(verb string, words ...string) string {
-	return call(Command{Verb: verb, Args: words, IsGlobal: len(words) == 0}).String()
+	call, _ := ctx.Value(callKey{}).(Call)
+	return call
 }
 
 // Mention is [Call.Mention] for the call of a context.

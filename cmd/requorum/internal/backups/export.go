@@ -115,7 +115,7 @@ func runExport(ctx context.Context, env *wiring.Env, f exportFlags, name string,
 func exportPrepared(ctx context.Context, t *wiring.Target, f exportFlags, repo *repository.Repository,
 	finder *state.Finder, p state.Point) (done export.Result, err error) {
 	o := export.Options{Pods: t.PodFinder(), Repository: repo,
-		Request: decide.Request{Action: decide.Export, Cluster: t.Cluster.Name, Program: t.Command()}}
+		Request: decide.Request{Action: decide.Export, Cluster: t.Cluster.Name, Program: t.Command(), Call: t.Complete}}
 	if o.Agents, err = t.AllAgents(); err != nil {
 		return done, err
 	}

@@ -90,7 +90,7 @@ func (a *App) describeAnswer(r agents.Refusal, offered *advice.Offer) string {
 			choices[i].First = "the steps below"
 		}
 	}
-	return safetext.Line(advice.Of(choices...).String())
+	return safetext.Line(advice.Of(choices...).Map(a.Complete).String())
 }
 
 // printOffer prints and returns the commands that lead out of an error, if there are any.

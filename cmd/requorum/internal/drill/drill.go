@@ -230,7 +230,7 @@ func finishDrill(t *wiring.Target, r drills.Report, err error, page string) erro
 		code = cli.ExitPartly
 	}
 	if err != nil { // before the report, which ends with the result
-		fmt.Fprintf(t.Prose(t.Err), "requorum: %v\n", err)
+		t.PrintError(err)
 	}
 	if t.JSON() {
 		if printErr := t.PrintJSON(r); printErr != nil {

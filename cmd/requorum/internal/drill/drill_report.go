@@ -77,7 +77,7 @@ func showDrill(t *wiring.Target, r drills.Report) {
 	}
 	w.objectives()
 	if r.Readiness != nil {
-		r.Readiness.Write(t.Prose(t.Out), t.AdviceProgram())
+		r.Readiness.Write(t.Prose(t.Out), t.CompleteAdvice)
 	}
 	if f := r.Failure; f != nil {
 		w.line("  failed    step %s (exit code %d)", nameStep(w.of.App, f.Step), f.Code)
@@ -217,5 +217,5 @@ func (w drillWriter) files() {
 		signed = "signed"
 	}
 	w.line("  report    %s/%s, %s", w.of.Cluster.Path, w.Report.Report, signed)
-	w.line("  page      requorum drills show %s --html FILE", w.ID)
+	w.line("  page      %s", w.of.Mention("drills show", w.ID, "--html", "FILE"))
 }

@@ -46,7 +46,7 @@ func exportDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags,
 	if len(args) == 2 {
 		ref = args[1]
 	}
-	d, err := pickDrill(all, ref)
+	d, err := pickDrill(env.App, all, ref)
 	if err != nil {
 		return err
 	}

@@ -124,7 +124,7 @@ func writeQuarter(a *cli.App, quarter *drills.Quarter, page, keyFile string) err
 			return err
 		}
 	}
-	a.PrintNote("%s is signed; to check it: %s", page, safetext.Command("requorum", "drills", "verify", "--file",
+	a.PrintNote("%s is signed; to check it: %s", page, a.Mention("drills verify", "--file",
 		stem+"."+catalog.DrillJSON, "--public-key", quarter.SignedBy))
 	return nil
 }

@@ -69,7 +69,7 @@ func findDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, r
 		all, err := storedDrills(ctx, t)
 		found, storeErr = append(found, all...), errors.Join(storeErr, err)
 	}
-	one, err := pickDrill(found, ref)
+	one, err := pickDrill(env.App, found, ref)
 	if err != nil && storeErr != nil {
 		return one, fmt.Errorf("find drill %s: %w", ref, storeErr)
 	}
@@ -105,7 +105,7 @@ func showStoredDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFl
 }
 
 // pickDrill returns the drill to which ref refers: an id, at least its first four characters, or "latest".
-func pickDrill(all []storedDrill, ref string) (storedDrill, error) {
+func pickDrill(a *cli.App, all []storedDrill, ref string) (storedDrill, error) {
 	if ref == "latest" && len(all) > 0 {
 		return slices.MaxFunc(all, func(a, b storedDrill) int { return a.Time.Compare(b.Time) }), nil
 	}
@@ -119,7 +119,8 @@ func pickDrill(all []storedDrill, ref string) (storedDrill, error) {
 	case 1:
 		return found[0], nil
 	case 0:
-		return storedDrill{}, cli.Usage("there is no report of a drill %q; to list all drills: requorum drills", ref)
+		return storedDrill{}, cli.Usage("there is no report of a drill %q; to list all drills: %s", ref,
+			a.Mention("drills"))
 	}
 	return storedDrill{}, cli.Usage("%q matches %d drills: write more of the id", ref, len(found))
 }

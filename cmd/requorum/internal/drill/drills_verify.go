@@ -81,7 +81,7 @@ func verifyDrills(ctx context.Context, env *wiring.Env, args []string, keyText, 
 		all, err := storedDrills(ctx, t)
 		storeErr = errors.Join(storeErr, err)
 		if len(args) == 2 {
-			one, err := pickDrill(all, args[1])
+			one, err := pickDrill(env.App, all, args[1])
 			if err != nil {
 				return errors.Join(err, storeErr)
 			}

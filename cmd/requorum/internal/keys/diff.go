@@ -110,8 +110,8 @@ func diffRunning(ctx context.Context, t *wiring.Target, f *state.Finder, point s
 	if d := client.AskMajority(ctx); len(d.Outvoted) > 0 {
 		t.PrintNote("warning: the members have different data, and the majority is compared: %s", d.What)
 	} else if d.What != "" {
-		return fmt.Errorf("the members have different data, and no majority agrees: %s; see: requorum check %s", d.What,
-			t.Cluster.Name)
+		return fmt.Errorf("the members have different data, and no majority agrees: %s; see: %s", d.What,
+			t.Mention("check", t.Cluster.Name))
 	}
 	revision, after, err := keydiff.Current(ctx, client, keys)
 	if err != nil {

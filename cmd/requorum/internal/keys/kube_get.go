@@ -62,8 +62,8 @@ func (k *kubeCall) get(ctx context.Context, at string) error {
 	if err = cmp.Or(readErr, err); err != nil || found > 0 {
 		return err
 	}
-	missing := fmt.Sprintf("there is no %s at revision %d, below %s; requorum kube log shows deletions", q,
-		p.Revision, k.reader.Prefix)
+	missing := fmt.Sprintf("there is no %s at revision %d, below %s; %s shows deletions", q,
+		p.Revision, k.reader.Prefix, k.Mention("kube log"))
 	if q.Name != "" {
 		return fmt.Errorf("%w: %s", catalog.ErrNothingToRestore, missing)
 	}

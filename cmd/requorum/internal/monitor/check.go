@@ -141,7 +141,7 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 		safetext.Linef(out, "not seen: %s", c.Unseen)
 	}
 	if r := c.Readiness; r != nil && !a.UsesFlags() {
-		safetext.Linef(out, "readiness: %s", r.Describe(cli.Now()))
+		safetext.Linef(out, "readiness: %s", r.Describe(a.Complete, cli.Now()))
 	}
 	for _, m := range c.Members {
 		role := ""
@@ -172,7 +172,7 @@ func describeUntried(a *cli.App, c *check.Result, hasTimer bool) string {
 func showProblems(a *cli.App, problems []check.Entry) {
 	out, shown := a.Prose(a.Out), map[string]bool{}
 	for _, p := range problems {
-		safetext.Linef(out, "%s: %s", p.Severity, p.What)
+		safetext.Linef(out, "%s: %s", p.Severity, a.Shorten(p.Note()))
 		if p.Advice == "" {
 			continue
 		}

@@ -182,7 +182,7 @@ func (r *repairRun) showLeft(report repaired) {
 	if len(report.Causes) == 0 || slices.ContainsFunc(report.Causes, isUnknown) {
 		for _, p := range report.Problems {
 			if r.discovered == nil || p.Name != health.RPO {
-				r.say("%s: %s", p.Severity, safetext.Line(p.What))
+				r.say("%s: %s", p.Severity, safetext.Line(r.Shorten(p.Note())))
 			}
 		}
 	}
@@ -213,7 +213,7 @@ func (r *repairRun) showLastStep() {
 
 func (r *repairRun) showAdvice(p check.Entry) {
 	if p.Offer != nil {
-		fmt.Fprint(r.text(), p.Offer.List("  try"))
+		fmt.Fprint(r.text(), p.Offer.Map(r.Complete).List("  try"))
 	} else if p.Advice != "" {
 		r.say("  try: %s", safetext.Line(p.Advice))
 	}

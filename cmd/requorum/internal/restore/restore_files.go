@@ -151,7 +151,7 @@ func mindRestore(ctx context.Context, t *wiring.Target, backups files.Backups, f
 	if now, _ := files.Load(ctx, backups, latest); len(old) > 0 && !maps.EqualFunc(old, now, bytes.Equal) {
 		// The id of the backup would lead to a restore without its captured changes.
 		t.PrintNote("warning: before the last restore, the files had OTHER contents. Unless you have changed them on "+
-			"purpose, write those: %s", safetext.Command("requorum", "restore-files", t.Cluster.Name, "--at", before.Line))
+			"purpose, write those: %s", t.Mention("restore-files", t.Cluster.Name, "--at", before.Line))
 	}
 	return latest
 }

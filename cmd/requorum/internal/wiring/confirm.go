@@ -8,7 +8,6 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/recovery/summary"
-	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -66,7 +65,7 @@ func (t *Target) Narrate() {
 		out = t.Err
 	}
 	t.Brief = &summary.Writer{Reporter: t.Reporter, Out: t.Prose(out), Now: cli.Now(),
-		Undo: safetext.Command("requorum", "rollback", t.Cluster.Name)}
+		Undo: t.Mention("rollback", t.Cluster.Name), Shorten: t.Shorten}
 	t.Progress = t.Brief
 }
 

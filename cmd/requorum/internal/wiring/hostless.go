@@ -54,7 +54,7 @@ func HostlessOptions(ctx context.Context, t *Target, f RestoreFlags) (o hostless
 	if o.Options, err = own.restoreOptions(ctx, f); err != nil {
 		return o, err
 	}
-	o.Command = cmp.Or(o.Command, "requorum")
+	o.Command, o.Call = cmp.Or(o.Command, "requorum"), t.Complete
 
 	if !t.HasDefaultEndpoint {
 		o.Endpoints = setting.Texts(cl.Endpoints)

@@ -2,6 +2,7 @@ package wiring
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -89,6 +91,12 @@ func (t *Target) AdviceProgram() string {
 		return ""
 	}
 	return t.Command()
+}
+
+// CompleteAdvice returns a suggested command that also works in another directory. It is an [advice.Call].
+func (t *Target) CompleteAdvice(c advice.Command) advice.Command {
+	c.Program = cmp.Or(c.Program, t.AdviceProgram())
+	return t.WithSource(c)
 }
 
 // CheckTarget returns the cluster for package check.
