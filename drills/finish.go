@@ -129,6 +129,7 @@ func (c *Common) finish(ctx context.Context, r *Report, snap catalog.Snapshot, e
 	if r.Trend, trendErr = Trend(ctx, c.Repository, trendLength); trendErr != nil {
 		r.Notes = append(r.Notes, "the trend may be incomplete: "+trendErr.Error())
 	}
+	r.Quoted = errors.Join(err, trendErr)
 	checkDrillAge(r, c.Asked)
 	if r.RTOSeconds > 0 {
 		r.RTOBasis, r.LastRestore = rtoBases[r.Kind], findRealRestore(ctx, c.Repository, r.Started)

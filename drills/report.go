@@ -83,20 +83,22 @@ type Report struct {
 	Failure *Failure         `json:"failure,omitempty"`
 	Agents  []agents.Verdict `json:"agents"`
 	// Questions are the questions that a real restore of this backup would ask. The drill answered them itself.
-	Questions []agents.Refusal   `json:"questions"`
-	Content   *Content           `json:"content,omitempty"`
-	Restore   *restore.Report    `json:"restore,omitempty"`
-	Compared  *Comparison        `json:"compared,omitempty"`
-	Backup    *catalog.HashKV    `json:"backup_hash,omitempty"` // of the untouched backup, from the manifest
-	Trend     []Past             `json:"trend"`                 // previous drills, the oldest first
-	Notes     []string           `json:"notes,omitempty"`
-	Settings  Settings           `json:"settings"`
-	By        Starter            `json:"by"`
-	Versions  Versions           `json:"versions"`
-	Report    string             `json:"report"` // key of the HTML page below the cluster's path; "" in a dry run
-	HTML      string             `json:"html_sha256,omitempty"`
-	SignedBy  string             `json:"signed_by,omitempty"`     // public key of the signature, or ""
-	Answers   map[string]float64 `json:"probe_seconds,omitempty"` // duration of a failover by agent
+	Questions []agents.Refusal `json:"questions"`
+	Content   *Content         `json:"content,omitempty"`
+	Restore   *restore.Report  `json:"restore,omitempty"`
+	Compared  *Comparison      `json:"compared,omitempty"`
+	Backup    *catalog.HashKV  `json:"backup_hash,omitempty"` // of the untouched backup, from the manifest
+	Trend     []Past           `json:"trend"`                 // previous drills, the oldest first
+	Notes     []string         `json:"notes,omitempty"`
+	// Quoted joins the errors that Failure and Notes quote. It is nil in a stored report.
+	Quoted   error              `json:"-"`
+	Settings Settings           `json:"settings"`
+	By       Starter            `json:"by"`
+	Versions Versions           `json:"versions"`
+	Report   string             `json:"report"` // key of the HTML page below the cluster's path; "" in a dry run
+	HTML     string             `json:"html_sha256,omitempty"`
+	SignedBy string             `json:"signed_by,omitempty"`     // public key of the signature, or ""
+	Answers  map[string]float64 `json:"probe_seconds,omitempty"` // duration of a failover by agent
 }
 
 // Source describes the backup that was restored.

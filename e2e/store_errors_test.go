@@ -29,4 +29,9 @@ func TestWrongSecretIsPrintedOnce(t *testing.T) {
 			t.Errorf("%s must name the failure once, and briefly:\n%s", line, text)
 		}
 	}
+
+	text := s.typed("AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=wrong requorum drill dcs", 10)
+	if strings.Count(text, "s3://backups") != 1 {
+		t.Errorf("a drill must name the failure once:\n%s", text)
+	}
 }

@@ -60,7 +60,7 @@ func (r *call) command(verb string, args ...string) advice.Command {
 
 // commandLine returns a command for a sentence. The arguments are quoted already.
 func (r *call) commandLine(verb string, args ...string) string {
-	return strings.Join(append([]string{r.command(verb).String()}, args...), " ")
+	return strings.Join(append([]string{r.Call.Complete(r.command(verb)).String()}, args...), " ")
 }
 
 // replaceCommand returns the command that rebuilds a member.

@@ -186,7 +186,7 @@ func (s *survey) skipUnreachable() {
 
 // addDataError adds why the database could not be examined. The clients are found in it.
 func (s *survey) addDataError(err error) {
-	f := readiness.Finding{Check: "database", State: readiness.NotTried, What: err.Error()}
+	f := readiness.Finding{Check: "database", State: readiness.NotTried, What: err.Error(), Err: err}
 	keysAreProven := !slices.ContainsFunc(s.result.Part(readiness.Data).Findings, func(f readiness.Finding) bool {
 		return f.Check == readiness.KeysCheck && f.State != readiness.Proven
 	})

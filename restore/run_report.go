@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/k8s/application"
+	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/text/advice"
 )
@@ -36,16 +37,29 @@ func (x reporter) outcome() (Report, error) {
 	case slices.Equal(report.PartlyKinds, []string{"left_out"}):
 		return report, x.offerAdding(x.plan.Without)
 	case len(report.Partly) > 0:
-		return report, fmt.Errorf("%w: %s", ErrPartly, strings.Join(report.Partly, "; "))
+		return report, x.partlyError(report)
 	}
 	return report, nil
 }
 
+// partlyError returns the error of a run that has left something out.
+func (x reporter) partlyError(report Report) error {
+	note := failure.Note{Text: strings.Join(report.Partly, "; ")}
+	for _, o := range x.partly {
+		note.Err = errors.Join(note.Err, o.err)
+	}
+	return fmt.Errorf("%w: %w", ErrPartly, note.AsError())
+}
+
 // An omission is an entry of [Report].Partly, with its kind.
-type omission struct{ kind, what string }
+type omission struct {
+	kind, what string
+	err        error // that what quotes, or nil
+}
 
 func omit(kind, format string, args ...any) omission {
-	return omission{kind, fmt.Sprintf(format, args...)}
+	note := failure.Notef(format, args...)
+	return omission{kind, note.Text, note.Err}
 }
 
 // describeLeftOut returns which members a complete run has not rebuilt, and how to add them.

@@ -24,7 +24,7 @@ func TestAttemptsCount(t *testing.T) {
 // The record of a run is written before it ends: it must hold what the run left out already.
 func TestReportNamesWhatIsLeftOut(t *testing.T) {
 	x := &execution{parts: newRestoration(&Options{Now: time.Now, Cluster: "dcs"}).parts, plan: &Plan{Kind: PlanRestore,
-		Without: []string{"etcd3"}}, partly: []omission{{"no_first_backup", "no first backup"}}}
+		Without: []string{"etcd3"}}, partly: []omission{omit("no_first_backup", "no first backup")}}
 	if r := x.reporter().report(nil); len(r.Partly) != 2 || !strings.Contains(r.Partly[1], "etcd3 left out") ||
 		len(r.Notes) != 2 {
 		t.Errorf("partly done: %q, notes %q", r.Partly, r.Notes)

@@ -265,8 +265,14 @@ func syncDir(dir string) error {
 	return err
 }
 
-// errNoDisk has the likely cause before any colon, because a repeated failure is printed only up to there.
-var errNoDisk = fmt.Errorf("%w (is the disk mounted?)", storage.ErrNoBucket)
+// noDiskError is [storage.ErrNoBucket] with its likely cause. It wraps nothing, because only the innermost error of a
+// repeated failure is printed.
+type noDiskError struct{}
+
+var errNoDisk noDiskError
+
+func (noDiskError) Error() string        { return storage.ErrNoBucket.Error() + " (is the disk mounted?)" }
+func (noDiskError) Is(target error) bool { return target == storage.ErrNoBucket }
 
 // checkMounted makes sure that the store's disk is there, if it has one of its own.
 func (s *Store) checkMounted() error {

@@ -45,6 +45,7 @@ type Finding struct {
 	State  State         `json:"state"`
 	What   string        `json:"what"`
 	Offer  *advice.Offer `json:"choices,omitempty"`
+	Err    error         `json:"-"` // that What quotes, or nil
 }
 
 // Offering returns the finding with these choices as its advice.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
@@ -45,8 +46,9 @@ func (s State) headline() string {
 	return s.Text()
 }
 
-// Write writes the parts for a person. call completes the commands in the advice.
-func (r *Result) Write(w io.Writer, call advice.Call) {
+// Write writes the parts for a person. call completes the commands in the advice, and shorten leaves out
+// the failures that were printed before.
+func (r *Result) Write(w io.Writer, call advice.Call, shorten func(failure.Note) string) {
 	last := "" // one obstacle can keep several parts from being tried
 	for _, p := range r.Parts {
 		safetext.Linef(w, "  %-9s %s", p.Subject, p.State.headline())
@@ -55,7 +57,7 @@ func (r *Result) Write(w io.Writer, call advice.Call) {
 				continue
 			}
 			last = f.String()
-			safetext.Linef(w, "    %s: %s", f.State.Text(), f)
+			safetext.Linef(w, "    %s: %s", f.State.Text(), shorten(failure.Note{Text: f.String(), Err: f.Err}))
 			if f.Offer != nil {
 				fmt.Fprint(w, f.Offer.Map(call.Complete).List("      try"))
 			}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/requorum/requorum/internal/store/failure"
 )
 
 func TestEqualNotesAreShownOnce(t *testing.T) {
@@ -22,7 +24,7 @@ func TestOneObstacleIsWrittenOnce(t *testing.T) {
 	r.Add(Hosts, tryAgain("plan", "no login"))
 	r.Add(Clients, tryAgain("plan", "no login"))
 	var out strings.Builder
-	r.Write(&out, nil)
+	r.Write(&out, nil, new(failure.Printed).Shorten)
 	if text := out.String(); strings.Count(text, "no login") != 1 || !strings.HasSuffix(text, "clients   not tried\n") {
 		t.Errorf("got:\n%s", text)
 	}

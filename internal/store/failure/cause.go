@@ -56,9 +56,11 @@ func describeWithoutRequest(e *storage.Error) string {
 	return text
 }
 
-// partsOf returns the errors that err wraps or joins.
+// partsOf returns the errors that err wraps, joins or quotes.
 func partsOf(err error) []error {
 	switch e := err.(type) { //nolint:errorlint // one level is meant
+	case *quotingError:
+		return []error{e.note.Err}
 	case interface{ Unwrap() error }:
 		return []error{e.Unwrap()}
 	case interface{ Unwrap() []error }:

@@ -35,6 +35,13 @@ func (n Note) InOneLine() Note {
 	return n
 }
 
+// AsError returns the note as an error that only quotes its errors. They do not match, and so decide no exit code.
+func (n Note) AsError() error { return &quotingError{n} }
+
+type quotingError struct{ note Note }
+
+func (e *quotingError) Error() string { return e.note.Text }
+
 // Attr carries the errors of the note through a log whose message is the note. The handlers of package slog print
 // nothing for it.
 func (n Note) Attr() slog.Attr { return slog.Any("", n) }

@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/recovery/summary"
+	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
@@ -77,16 +78,16 @@ func showDrill(t *wiring.Target, r drills.Report) {
 	}
 	w.objectives()
 	if r.Readiness != nil {
-		r.Readiness.Write(t.Prose(t.Out), t.CompleteAdvice)
+		r.Readiness.Write(t.Prose(t.Out), t.CompleteAdvice, t.Shorten)
 	}
 	if f := r.Failure; f != nil {
 		w.line("  failed    step %s (exit code %d)", nameStep(w.of.App, f.Step), f.Code)
 		w.line("  expected  %s", f.Expected)
-		w.line("  found     %s", f.Found)
+		w.line("  found     %s", t.Shorten(failure.Note{Text: f.Found, Err: r.Quoted}))
 		w.line("  try       %s", f.Try)
 	}
 	for _, n := range r.Notes {
-		w.line("  note      %s", n)
+		w.line("  note      %s", t.Shorten(failure.Note{Text: n, Err: r.Quoted}))
 	}
 	w.files()
 	if !t.IsDetailed() {

@@ -146,7 +146,7 @@ func checkReadiness(ctx context.Context, env *wiring.Env, cfg *config.Config,
 		t.PreparePatroniMachines(ctx)
 		if results = append(results, r); !env.JSON() && ctx.Err() == nil {
 			safetext.Linef(env.Prose(env.Out), "%s: %s", cl.Name, r.Verdict())
-			r.Write(env.Prose(env.Out), t.CompleteAdvice)
+			r.Write(env.Prose(env.Out), t.CompleteAdvice, t.Shorten)
 		}
 		if missed := t.DescribeMissedRotation(); missed != "" {
 			env.PrintNote("warning: %s", missed)

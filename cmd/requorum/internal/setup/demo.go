@@ -166,7 +166,7 @@ func demoProduct(ctx context.Context, env *wiring.Env, configFile string) (p dem
 	history := t.Clone() // the history commands load the configuration themselves
 	history.ConfigFile = configFile
 	p.Log = func(ctx context.Context, prefix string) error {
-		history.Args = []string{"log", "demo", prefix, "--prefix"} // for its advice
+		history.Args = []string{"-c", configFile, "log", "demo", prefix, "--prefix"} // for its advice
 		return keys.RunLog(ctx, history, keys.LogFlags{}, "demo", dbfile.WithPrefix(prefix))
 	}
 	p.RestoreKeys = func(ctx context.Context, prefix string, revision int64) error {
