@@ -48,7 +48,7 @@ func TestOwnDiskAfterEmptyStart(t *testing.T) {
 	etcdtest.MustEqual(t, want, s.rows())
 	s.run("check", "dcs").Exits(t, checkWarning, "has run empty for a time", "requorum backup dcs")
 	s.putEach("/after/", 1)
-	s.run("restore", "dcs", "--dry-run").Exits(t, command.ExitRefused, "what only the running cluster has")
+	s.run("restore", "dcs", "--dry-run", "-o", "json").Exits(t, command.ExitRefused, "what only the running cluster has")
 	s.run("config", "check").Exits(t, command.ExitPartly, "requorum check dcs")
 	s.backup()
 	s.run("check", "dcs").Exits(t, checkWarning, "has run empty for a time", "lines accept")

@@ -81,9 +81,16 @@ func (a *App) report(ctx context.Context, err error) {
 // describeAnswer returns the ways past one refusal. Without -v, it does not repeat the steps of the first offered
 // choice. offered can be nil.
 func (a *App) describeAnswer(r agents.Refusal, offered *advice.Offer) string {
-	if a.IsDetailed() || r.Offer == nil || offered == nil {
+	if r.Offer == nil {
 		return r.Flag
 	}
+	if a.IsDetailed() || offered == nil {
+		if r.Flag != r.Offer.String() { // the offer answers further refusals, too
+			return r.Flag
+		}
+		return r.Offer.Map(a.Complete).String()
+	}
+
 	choices := slices.Clone(r.Offer.Choices)
 	for i, c := range choices {
 		if c.First != "" && c.First == offered.Choices[0].First {
