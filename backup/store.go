@@ -88,7 +88,7 @@ func (r *backupRun) commit(ctx context.Context, source *clusterState, up *reposi
 	if _, err := up.Confirm(ctx); err != nil { // the facts; the data is confirmed
 		return manifest, err
 	}
-	if source.newLine {
+	if source.newLine || source.line.Deduced {
 		if err := r.openLine(ctx, source.line, up.Store()); err != nil {
 			return manifest, err
 		}

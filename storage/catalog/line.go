@@ -47,6 +47,8 @@ type Line struct {
 	Since time.Time `json:"since,omitzero"`
 	// Accepted reports that a person confirmed the line. It is no part of the object, but one of its own beside it.
 	Accepted bool `json:"-"`
+	// Deduced reports that no store has the object, so that the line is described by its backups.
+	Deduced bool `json:"-"`
 }
 
 // Unconfirmed reports whether the line may be another cluster's, or the result of a lost disk. Until a person accepts

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -41,7 +40,7 @@ func (r *Repository) Lines(ctx context.Context) ([]catalog.Line, error) {
 			l := catalog.Line{Line: id, Time: t}
 			b, err := get(ctx, s.Store, o.Key)
 			if errors.Is(err, storage.ErrArchived) {
-				if l, err = r.deduceLine(ctx, s, l); err == nil {
+				if l, err = r.deduceArchivedLine(ctx, s, l); err == nil {
 					archived[i] = append(archived[i], l)
 					continue
 				}
@@ -80,6 +79,7 @@ func (r *Repository) Lines(ctx context.Context) ([]catalog.Line, error) {
 			all[l.Line] = l
 		}
 	}
+	r.addLostLines(ctx, all, slices.Concat(accepted...), err)
 	for _, id := range slices.Concat(accepted...) {
 		if l, known := all[id]; known {
 			l.Accepted = true
@@ -90,30 +90,6 @@ func (r *Repository) Lines(ctx context.Context) ([]catalog.Line, error) {
 	catalog.SortLines(lines)
 	doubtSecondBeginning(lines)
 	return lines, err
-}
-
-// deduceLine describes a line whose object is archived by the manifest of its newest backup. If that is archived too,
-// the history is unknown, like that of an import: the line is neither continued nor chosen.
-func (r *Repository) deduceLine(ctx context.Context, s Named, l catalog.Line) (catalog.Line, error) {
-	l.Format, l.Cluster, l.Source, l.Reason = catalog.Format, r.cluster, catalog.LineImport, "its object is archived"
-	snaps, err := r.scan(ctx, s)
-	snaps = slices.DeleteFunc(snaps, func(b catalog.Snapshot) bool { return !b.Committed || b.Line != l.Line })
-	trust.Sort(snaps)
-	for _, b := range slices.Backward(snaps) {
-		switch m, _, err := r.manifest(ctx, s, b); {
-		case errors.Is(err, ErrVerify):
-			continue
-		case errors.Is(err, storage.ErrArchived):
-		case err != nil:
-			return catalog.Line{Line: l.Line, Time: l.Time}, err
-		case m.Source == catalog.SourceImport:
-			l.SavedUntil = m.SavedUntil
-		default:
-			l.Source, l.ClusterID = catalog.LineLive, m.ClusterID
-		}
-		break
-	}
-	return l, err
 }
 
 // doubtSecondBeginning makes a line unconfirmed that was opened as the first one, although there are earlier ones and
@@ -262,7 +238,8 @@ func (r *Repository) Continue(ctx context.Context, observed catalog.Seen) (line 
 	if len(lines) == 0 && !r.isAnswered(lineErr) || len(snaps) == 0 && !r.isAnswered(snapErr) {
 		return catalog.Line{}, false, nil, errors.Join(lineErr, snapErr)
 	}
-	if len(lines) == 0 && len(snaps) > 0 { // without them, an empty restart would look like the first backup
+	isStored := func(l catalog.Line) bool { return !l.Deduced }
+	if !slices.ContainsFunc(lines, isStored) && len(snaps) > 0 { // a new line would be hidden, too
 		if err := r.each(r.stores, func(_ int, s Named) error {
 			return refuseHiddenDirectory(ctx, s.Store, catalog.LinesPrefix)
 		}); err != nil {

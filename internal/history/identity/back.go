@@ -50,14 +50,15 @@ func (h Continuity) OfferAccept(name string) advice.Choice {
 	return advice.Run("lines accept", name, h.Line.Line).Keeping("what runs now")
 }
 
-// RequireLines returns an error if there are backups but no lines. An empty restart looks like any backup then.
+// RequireLines returns an error if there are backups, but no store has the object of any line.
 func RequireLines(lines []catalog.Line, snaps []catalog.Snapshot) error {
-	if len(lines) > 0 || len(snaps) == 0 {
+	isStored := func(l catalog.Line) bool { return !l.Deduced }
+	if slices.ContainsFunc(lines, isStored) || len(snaps) == 0 {
 		return nil
 	}
-	return errors.New("the stores list backups, but nothing below " + catalog.LinesPrefix + ", so an empty restart of " +
-		"etcd would go unnoticed: remove any object with that name, with all its versions and delete markers. If there " +
-		"is none, protect the last good backup with requorum keep, and take a backup")
+	return errors.New("the stores list backups, but nothing below " + catalog.LinesPrefix + ": stop any clean-up that " +
+		"deletes old files there, and take a backup. If an object has that name, first remove it, with all its versions " +
+		"and delete markers")
 }
 
 // CompareHistory compares the cluster that serves at a client's endpoints with its latest backup. statuses is a result
