@@ -35,11 +35,13 @@ func TestDefragEndsNoSpace(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{QuotaBytes: 4 << 20}})
 	s.fill(50, 200)
+	s.backup()
+	stored := len(s.snapshots())
 	old := etcdtest.Put(t, s.Client(t), "/app/events/0", "the first value")
 	s.exhaustQuota(1)
 	want, leader := s.rows(), s.Leader(t)
 	s.run("defrag", "dcs", "--compact", "--plan").Exits(t, command.ExitOK, "NOSPACE")
-	if len(s.snapshots()) > 0 {
+	if len(s.snapshots()) > stored {
 		t.Error("the plan has taken a backup")
 	}
 	var report defrag.Report
@@ -108,4 +110,22 @@ func TestDefragOnSchedule(t *testing.T) {
 		etcdtest.Put(t, client, "/small", "") // etcd counts its free pages when it writes
 		return max(s.Members[0].Status(t).DbSize, s.Members[1].Status(t).DbSize, s.Members[2].Status(t).DbSize) < 8<<20
 	})
+}
+
+// The history must not go to the mount point of a missing disk.
+func TestCompactionNeedsAUsedStore(t *testing.T) {
+	s := newSingleSite(t)
+	before := etcdtest.Put(t, s.Client(t), "/app/a", "value")
+	s.backup()
+	etcdtest.Delete(t, s.Client(t), "/app/a")
+	if err := errors.Join(os.Rename(s.storeDir(), s.storeDir()+".disk"), os.Mkdir(s.storeDir(), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+
+	s.run("defrag", "dcs", "--compact", "--yes").Exits(t, command.ExitRefused, "--accept-risk")
+	if _, err := s.Client(t).Get(t.Context(), "/app/a", clientv3.WithRev(before)); err != nil || len(s.snapshots()) > 0 {
+		t.Errorf("after the refusal, the store has %q, and the history: %v", s.snapshots(), err)
+	}
+
+	s.run("defrag", "dcs", "--compact", "--yes", "--accept-risk").Exits(t, command.ExitOK)
 }

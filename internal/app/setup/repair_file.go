@@ -29,6 +29,17 @@ func withChecksum(text []byte) []byte {
 	return fmt.Appendf(bytes.Clone(text), "%s%08x\n", checksumMark, crc32.ChecksumIEEE(text))
 }
 
+// IsWrittenForRepair reports whether repair has written a configuration, and no one has edited it.
+func IsWrittenForRepair(file string) bool {
+	text, err := disk.ReadFile(file)
+	return err == nil && isUnedited(text)
+}
+
+func isUnedited(text []byte) bool {
+	written, _, _ := bytes.Cut(text, []byte(checksumMark))
+	return bytes.Equal(withChecksum(written), text)
+}
+
 // WriteForRepair writes a configuration and creates its store, both beside the spool of the flags, and returns the
 // file. The error is a [ChoiceError] if a person must complete the file. The caller has asked [FindEditedRepair].
 func (c *Cluster) WriteForRepair(f config.Flags, host string) (string, error) {
@@ -76,7 +87,7 @@ func FindEditedRepair(f config.Flags, found *Cluster) (string, error) {
 	} else if err != nil {
 		return "", err
 	}
-	if written, _, _ := bytes.Cut(text, []byte(checksumMark)); bytes.Equal(withChecksum(written), text) {
+	if isUnedited(text) {
 		return "", nil
 	}
 	cfg, err := config.ParseTolerant(file, text, os.LookupEnv)

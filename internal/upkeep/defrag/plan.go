@@ -23,14 +23,17 @@ type Options struct {
 	Quota   int64 // of members that report none, or 0
 
 	Compact    bool // first remove the history that a backup has, and end a NOSPACE alarm afterwards
-	AcceptRisk bool // of the defects of old versions of etcd
+	AcceptRisk bool // of the defects of old versions of etcd, and of a store without backups
+
+	// UsedStores are the stores that are known to be the real ones. Any other can be the mount point of a missing disk.
+	UsedStores []string
 
 	// FreeBytes returns the free space beside the database of a member, or why that is unknown.
 	FreeBytes func(ctx context.Context, member string) (int64, error)
 	// Confirm receives a plan without refusals. Nothing is done unless it returns true.
 	Confirm func(context.Context, Report) (bool, error)
-	// Backup takes a proven backup.
-	Backup func(context.Context) (catalog.Manifest, error)
+	// Backup takes a proven backup, and returns it with the stores that have it.
+	Backup func(context.Context) (catalog.Manifest, []string, error)
 	// Limit returns how far the history may be compacted after a backup: see [FindLimit].
 	Limit func(context.Context, catalog.Manifest) (Limit, error)
 	// Done reports a finished step to a person.

@@ -2,6 +2,7 @@ package defrag
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/coreos/go-semver/semver"
 
@@ -37,6 +38,20 @@ func (o Options) refuse(r Report) error {
 		}
 	}
 	return agents.JoinRefusals(found)
+}
+
+// refuseUnusedStores refuses a compaction if the backup, which is in these stores, may not outlast it.
+func (o Options) refuseUnusedStores(stores []string) error {
+	isUsed := func(store string) bool { return slices.Contains(o.UsedStores, store) }
+	if !o.Compact || o.AcceptRisk || slices.ContainsFunc(stores, isUsed) {
+		return nil
+	}
+
+	return agents.Refusal{
+		What: "no store with an earlier backup of " + o.Cluster + " can take the history that --compact removes",
+		Risk: "an empty store can be the mount point of a missing disk, which then hides the only copy",
+	}.Offering(advice.After("mount the store, or bring it back"),
+		advice.Repeat(advice.Switch("--accept-risk")).OnlyIf("the store is new"))
 }
 
 // describeDefect returns what a defragmentation can do to a member with its version of etcd, or "".

@@ -60,19 +60,22 @@ func (r *run) planAndAct(ctx context.Context) error {
 	if err := r.measure(ctx); err != nil {
 		return err
 	}
-	if err := r.refuse(r.report); err != nil {
+	if err := errors.Join(r.refuse(r.report), r.refuseUnusedStores(r.UsedStores)); err != nil {
 		return err
 	}
 	r.report.warnOfSnapshots()
 	if confirmed, err := r.Confirm(ctx, r.report); err != nil || !confirmed {
 		return err
 	}
-	backup, err := r.Backup(ctx)
+	backup, stores, err := r.Backup(ctx)
 	if err != nil {
 		return fmt.Errorf("nothing was changed, because the backup failed: %w", err)
 	}
 	r.report.Backup = backup.ID
 	r.Done(fmt.Sprintf("backup %s has revision %d", backup.ID, backup.Revision))
+	if err := r.refuseUnusedStores(stores); err != nil {
+		return err
+	}
 	if r.Compact {
 		if err := r.compact(ctx, backup); err != nil {
 			return err

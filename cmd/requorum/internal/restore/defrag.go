@@ -15,7 +15,9 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/holdings"
 	"github.com/requorum/requorum/internal/upkeep/defrag"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
@@ -55,7 +57,7 @@ interruption, repeat the command.`,
 	flags.BoolVar(&f.compact, "compact", false, "first compact the history, and end a NOSPACE alarm afterwards")
 	cli.AddPlan(cmd, &f.plan, "show what would be done and change nothing")
 	flags.BoolVarP(&f.yes, "yes", "y", false, "do not ask before a pause; overrides no refusal")
-	flags.BoolVar(&f.acceptRisk, "accept-risk", false, "defragment a version of etcd that has a known defect in this")
+	flags.BoolVar(&f.acceptRisk, "accept-risk", false, "accept a known defect of etcd, or --compact with an empty store")
 	from.AddCluster(cmd)
 	return cmd
 }
@@ -73,9 +75,28 @@ func runDefrag(ctx context.Context, t *wiring.Target, f defragFlags) (defrag.Rep
 	defer client.Close()
 	o := defragOptions(t, client, repo, wiring.BarsOnly{Reporter: t.Reporter})
 	o.Compact, o.AcceptRisk = f.compact, f.acceptRisk
+	if f.compact {
+		if o.UsedStores, err = findUsedStores(ctx, t, repo); err != nil {
+			return defrag.Report{}, err
+		}
+	}
 	o.Confirm = func(ctx context.Context, plan defrag.Report) (bool, error) { return confirmDefrag(ctx, t, plan, f) }
 	o.Done = func(step string) { t.PrintNote("  ok  %s", step) }
 	return defrag.Run(ctx, o)
+}
+
+// findUsedStores returns the stores that have backups of the cluster. It fails if no store answers.
+func findUsedStores(ctx context.Context, t *wiring.Target, repo *repository.Repository) ([]string, error) {
+	if setup.IsWrittenForRepair(t.Config.File) { // repair has created the store itself
+		return repo.Stores(), nil
+	}
+
+	snaps, unlisted := repo.Marked(ctx)
+	stores := holdings.Of(repo.Stores(), snaps, unlisted)
+	if len(stores.Names(holdings.Unreachable)) == len(stores) {
+		return nil, fmt.Errorf("nothing was changed, because no backup can be stored: %w", unlisted)
+	}
+	return stores.Names(holdings.Known), nil
 }
 
 func confirmDefrag(ctx context.Context, t *wiring.Target, plan defrag.Report, f defragFlags) (bool, error) {
@@ -131,13 +152,13 @@ func defragOptions(t *wiring.Target, client *cluster.Client, repo *repository.Re
 	return defrag.Options{
 		Cluster: t.Cluster.Name, Client: client, Quota: int64(t.Cluster.Thresholds.Quota), Log: t.Log(),
 		FreeBytes: func(ctx context.Context, name string) (int64, error) { return freeBytes(ctx, t, name) },
-		Backup: func(ctx context.Context) (catalog.Manifest, error) {
+		Backup: func(ctx context.Context) (catalog.Manifest, []string, error) {
 			result, err := t.Take(ctx, repo, wiring.TakeFlags{Prove: true, Held: true}, progress)
 			if errors.Is(err, backup.ErrPartial) { // one store is enough
 				t.Log().Warn(err.Error())
 				err = nil
 			}
-			return result.Manifest, err
+			return result.Manifest, result.Stores, err
 		},
 		Limit: func(ctx context.Context, m catalog.Manifest) (defrag.Limit, error) {
 			finder, err := t.FinderIn(ctx, repo)
