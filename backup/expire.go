@@ -156,6 +156,9 @@ func (r *expireRun) run(ctx context.Context) error {
 	if err := r.keepUnseen(ctx, lines, own); err != nil {
 		return err
 	}
+	if err := r.keepMissed(ctx, lines); err != nil {
+		return err
+	}
 	captured, err := r.keepForChanges(ctx, lines)
 	if err != nil {
 		return err

@@ -22,7 +22,7 @@ import (
 
 // Bump is how far above the highest known revision a restored cluster opens: more than any
 // cluster writes between its last known moment and its end.
-const Bump = 1_000_000_000
+const Bump = catalog.RestoreRaise
 
 // A preparer turns a source into the database on which every member starts.
 type preparer struct {

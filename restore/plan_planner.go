@@ -191,6 +191,7 @@ func (pl *planner) planSource(ctx context.Context, plan *Plan, g *groundwork, ch
 	}
 	plan.Checks = slices.Concat(plan.Checks, stores, pl.archive.checkDrill(ctx, history, g.src))
 	plan.addHistory(history, o, g.src, pl.Now())
+	plan.Sight = pl.archive.describeSight(history, plan)
 	if g.src == nil {
 		return obstacles(plan.Checks, d, refusals...)
 	}

@@ -5,9 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/missed"
+	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -71,13 +74,34 @@ func (x recorder) openLine(ctx context.Context) error {
 			return nil
 		}
 	}
+	x.settleSource(ctx, lines)
+
 	parent := x.plan.Source.Line
 	return x.Repository.OpenLine(ctx, catalog.Line{Format: catalog.Format, Line: catalog.NewID(catalog.KindLine),
 		Cluster:   x.Cluster,
 		ClusterID: x.plan.Prepared.ClusterID, Time: catalog.OpenTime(lines, x.Now()),
 		FirstRevision: x.plan.Prepared.Revision,
 		RaftTerm:      x.raftTerm, Parent: parent, ParentKnown: parent != "", Reason: x.lineReason(),
-		Run: x.plan.Run, Source: catalog.LineRestore})
+		Run: x.plan.Run, Source: catalog.LineRestore, Sight: x.plan.sightOfLine()})
+}
+
+// settleSource records that the writes of the source are back, if an earlier restore may have missed them. Without
+// this record, a comparison finds them.
+func (x recorder) settleSource(ctx context.Context, lines []catalog.Line) {
+	source := x.plan.Source
+	i := slices.IndexFunc(lines, func(l catalog.Line) bool { return l.Line == source.Line })
+	mayBeMissed := i >= 0 && slices.ContainsFunc(lines[i+1:], func(l catalog.Line) bool { return l.Sight != nil })
+	if !mayBeMissed || source.Kind != state.KindStore || x.Sandbox {
+		return
+	}
+
+	by := catalog.Acknowledgement{Cluster: x.Cluster, User: x.Owner.User, Host: x.Owner.Host, Time: x.Now()}
+	back := missed.Settlement{Line: source.Line, Revision: source.Revision, ClusterID: x.plan.Prepared.ClusterID,
+		At: x.plan.Prepared.Revision}
+	record, err := missed.NewRecord(changes.Of(x.Repository).Trust, back, by)
+	if err == nil {
+		_ = x.Repository.Record(ctx, record)
+	}
 }
 
 // lineReason returns why the new line is opened, for a person.

@@ -9,6 +9,7 @@ import (
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/k8s/locks"
 	"github.com/requorum/requorum/internal/store/failure"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // PlanKind is the kind of a plan.
@@ -52,6 +53,8 @@ type Plan struct {
 	Effect *effect.Finding `json:"effect,omitempty"`
 	// Disks are the members' disks as the plan of a restore saw them. Plans of earlier versions have nil.
 	Disks map[string]RaftLog `json:"disks,omitzero"`
+	// Sight is what the plan saw of the stores, or nil if it saw them all.
+	Sight *catalog.Sight `json:"sight,omitempty"`
 	// listed are the ids of the backups that the plan saw, and the ends of the streams. A resumed run has none.
 	listed map[string]bool
 	// quoted has the error that each note quotes, if this process has made the note.

@@ -230,7 +230,7 @@ groups:
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#a-restore-is-under-way
 
       - alert: RequorumRestoreUnproven
-        expr: max by (cluster) (requorum_problem{name="restore_verdict"})
+        expr: max by (cluster) (requorum_problem{name=~"restore_verdict|missing_writes"})
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.cluster }}: a restore did not prove everything"

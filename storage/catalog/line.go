@@ -45,6 +45,8 @@ type Line struct {
 	// Since is the time of the last backup that is known to be of Parent. Later ones in Parent were taken while that one
 	// was out of sight, and are of this line's history. It can be zero.
 	Since time.Time `json:"since,omitzero"`
+	// Sight is set if the restore that began the line has not seen every store, or if no store has its record.
+	Sight *Sight `json:"sight,omitempty"`
 	// Accepted reports that a person confirmed the line. It is no part of the object, but one of its own beside it.
 	Accepted bool `json:"-"`
 	// Deduced reports that no store has the object, so that the line is described by its backups.
@@ -239,6 +241,8 @@ func Continue(lines []Line, newest map[string]Seen, observed Seen) (line string,
 		open.ParentKnown = true
 	case own != nil:
 		open.Parent = own.Line
+	case observed.Revision >= RestoreRaise:
+		open.Sight = &Sight{}
 	}
 	if len(lines) > 0 {
 		alerts = append(alerts, "a new history has begun without a restore: "+reason+

@@ -65,6 +65,7 @@ type clusterWork struct {
 	wentBack *atomic.Bool  // capture has recorded that, and the watcher does not know it yet
 	listed   chan struct{} // see [daemon.Cluster.Listed]
 	progress *runProgress
+	lineEnds *atomic.Pointer[lineEnds]
 	interval time.Duration // between observations
 }
 
@@ -104,6 +105,7 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (daemon.Cluster, error) 
 			"from cron, with a configuration of their own")
 	}
 	c.progress, c.interval = newRunProgress(), time.Duration(cfg.Serve.Watch)
+	c.lineEnds = new(atomic.Pointer[lineEnds])
 	jobs, err := c.jobs()
 	if err != nil {
 		return daemon.Cluster{}, err
@@ -133,6 +135,7 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (daemon.Cluster, error) 
 			3*time.Second),
 		Watch: c.watch,
 		Judge: func(now time.Time, s daemon.Stored) []problem.Problem {
+			c.lineEnds.Store(new(findLineEnds(s)))
 			found := health.Stored{Snapshots: s.Backups, SnapshotsErr: s.Err, Complete: s.Complete, Holds: s.Holds,
 				HoldsErr: s.HoldsErr, Verdicts: check.OpenVerdicts(s.Restores, s.Backups), VerdictsErr: s.RestoresErr,
 				Tampered: s.Tampered, Readiness: s.Readiness}

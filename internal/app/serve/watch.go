@@ -68,6 +68,7 @@ type watcher struct {
 	members   memberWatch
 	deletions *deletionWatch // nil: none is searched for
 	losses    *lossWatch     // nil without Patroni
+	missed    *missedWatch   // can be nil
 
 	repo     *repository.Repository
 	readAt   time.Time      // when readStores was last called
@@ -89,10 +90,10 @@ func (c clusterWork) watch() (daemon.Watcher, func(), error) {
 	}
 	thresholds := c.Check.Thresholds
 	thresholds.Reboot = rebootTime
-	losses := c.newLossWatch(configured)
+	losses, missed := c.newLossWatch(configured), c.newMissedWatch()
 	var w daemon.Watcher = &watcher{name: name, client: client, tracker: health.NewTracker(name, thresholds),
 		names: c.Check.MemberNames, agents: configured, repo: c.Repository, log: log, quota: thresholds.Quota,
-		wentBack: c.wentBack, deletions: c.newDeletionWatch(client), losses: losses,
+		wentBack: c.wentBack, deletions: c.newDeletionWatch(client), losses: losses, missed: missed,
 		runs: runWatch{progress: c.progress, cluster: name, settle: thresholds.Streak},
 		accepted: func(o health.Observation) {
 			c.events.metrics.Observed(name, o)
@@ -105,6 +106,7 @@ func (c clusterWork) watch() (daemon.Watcher, func(), error) {
 	}
 	return w, func() {
 		losses.stop()
+		missed.stop()
 		_ = client.Close()
 	}, nil
 }
@@ -140,6 +142,9 @@ func (w *watcher) Observe(ctx context.Context) (daemon.Observation, error) {
 	found := slices.Concat(health.JudgeHistory(facts), w.tracker.Add(o, facts))
 	if w.deletions != nil && len(w.restores) == 0 {
 		found = append(found, w.deletions.update(ctx, o)...)
+	}
+	if w.missed != nil {
+		found = append(found, w.missed.update(ctx, w.history.Line.Line)...)
 	}
 	if w.losses != nil { // nothing is more urgent: the only copy of the rows may be rewound
 		found = slices.Concat(w.losses.update(ctx, w.history), found)

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -49,9 +50,10 @@ func TestLostQuorumDuringRestore(t *testing.T) {
 	target.Connect = func([]string) (*cluster.Client, error) {
 		return cluster.Dial(cluster.Options{Endpoints: []string{endpoint}})
 	}
-	work := clusterWork{program: Options{Log: slog.New(slog.DiscardHandler)}, progress: newRunProgress(), Cluster: Cluster{
-		Config: &config.Cluster{Name: "dcs"}, Check: target, Repository: repo,
-		Agents: func() ([]agents.Configured, error) { return nil, nil }}}
+	work := clusterWork{lineEnds: new(atomic.Pointer[lineEnds]),
+		program: Options{Log: slog.New(slog.DiscardHandler)}, progress: newRunProgress(), Cluster: Cluster{
+			Config: &config.Cluster{Name: "dcs"}, Check: target, Repository: repo,
+			Agents: func() ([]agents.Configured, error) { return nil, nil }}}
 	advice := func() (byCheck, byServe string) {
 		t.Helper()
 		c, err := check.Run(t.Context(), target, 0)

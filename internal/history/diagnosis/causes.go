@@ -112,6 +112,7 @@ var rules = []rule{
 	{(*cluster).findLostMembers, false},
 	{(*cluster).findReplacementWithoutJournal, false},
 	{(*cluster).findDeletion, false},
+	{(*cluster).findMissedWrites, false},
 }
 
 // Find returns the diagnosis of a cluster.

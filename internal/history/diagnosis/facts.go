@@ -10,6 +10,7 @@ import (
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/holdings"
 	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/history/missed"
 	"github.com/requorum/requorum/internal/k8s/distribution"
 	"github.com/requorum/requorum/internal/text/advice"
 )
@@ -35,6 +36,8 @@ type Facts struct {
 	Diverged *Divergence
 	// WaysBack are the choices of a restore that has compared every disk with the backups, if the cluster went back.
 	WaysBack []advice.Choice
+	// Missed are the stored writes that a restore did not see, and that the cluster lacks or may lack.
+	Missed []missed.Writes
 
 	Deletion   *decide.Deletion // that is open
 	Missing    int64            // keys that the stores have, if the cluster lacks many and no deletion is stored yet

@@ -100,6 +100,9 @@ func isData(k *keydiff.Key, isKept func(string) bool) bool {
 	return err != nil || json.Unmarshal(value, &status) != nil || status.Optime == nil
 }
 
+// IsLasting reports whether a key exists, has no lease, and is no noise.
+func IsLasting(k *keydiff.Key) bool { return isData(k, func(string) bool { return false }) }
+
 // addPasswords makes the passwords a part of the users.
 func addPasswords(a dbfile.Access) {
 	for name, password := range a.Passwords {

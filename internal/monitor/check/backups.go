@@ -46,6 +46,7 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	v := judgeBackups(f)
 	c.addBackupVerdict(f, v)
 	if v.searchesUnsettled {
+		t.findMissed(ctx, repo, finder, f.running.history, c)
 		c.warnUnsettled(ctx, repo.Changes(), f.running.history, f.lines, f.stored.Snapshots)
 	}
 	if v.searchesDeletion {

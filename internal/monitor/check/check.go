@@ -45,6 +45,7 @@ type Target struct {
 	HasNoEndpoints bool              // so only the backups are checked
 
 	Kubernetes bool // the keys belong to an API server
+	Settles    bool // missed writes that the cluster has are recorded as present; otherwise nothing is written
 	// Repair adds what only a repair knows to the facts. With it, the hosts are also read while no member is stopped.
 	Repair func(*diagnosis.Facts)
 }

@@ -19,6 +19,10 @@ func (c *Result) warnUnsettled(ctx context.Context, archive *changes.Archive, h 
 	lines []catalog.Line, snaps []catalog.Snapshot) {
 	const isRight = "the cluster has the right data"
 	backup := advice.Run("backup", c.Cluster).OnlyIf(isRight)
+	if h.New && h.Line.Sight != nil { // what it lacks is a problem of its own, which a backup does not end
+		c.warn(health.Rebuilt, "the cluster was restored, and has no backup since", advice.Run("backup", c.Cluster))
+		return
+	}
 	if h.New && h.Line.Parent == "" { // its cluster id is new
 		c.warn(health.Rebuilt,
 			"the cluster was rebuilt, and has no backup since; whether it has all of backup "+h.Backup.ID+" is not proven",

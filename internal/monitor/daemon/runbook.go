@@ -23,6 +23,7 @@ var runbookSections = map[string]string{
 	"readiness_age":     "the-daily-check-has-stopped",
 	"stores":            "a-store-is-unreachable",
 	"held":              "a-restore-is-under-way",
+	"missing_writes":    "a-restore-did-not-prove-everything",
 	"restore_verdict":   "a-restore-did-not-prove-everything",
 	"reload_refused":    "the-configuration-was-refused",
 	"cluster_removed":   "a-cluster-was-removed",

@@ -118,6 +118,20 @@ func JudgeHistory(f diagnosis.Facts) (problems []Finding) {
 			problems = append(problems, NewFinding(problem.Warning, Deletion, c.What, "").causedBy(c))
 		}
 	}
+	return append(problems, JudgeMissed(f)...)
+}
+
+// JudgeMissed returns the problems of stored writes that a restore did not see.
+func JudgeMissed(f diagnosis.Facts) (problems []Finding) {
+	for _, w := range f.Missed {
+		severity := problem.Critical
+		if w.Unknown != "" {
+			severity = problem.Warning
+		}
+
+		cause := f.DescribeMissed(w)
+		problems = append(problems, NewFinding(severity, MissingWrites, cause.What, "").About(w.Backup.ID).causedBy(cause))
+	}
 	return problems
 }
 

@@ -78,6 +78,7 @@ const (
 	deletion Kind = "deletion"
 	Segment  Kind = "segment"
 	Verdict  Kind = "verdict"
+	Writes   Kind = "writes"
 )
 
 func message(kind Kind, cluster, text string) []byte {

@@ -72,6 +72,9 @@ func runBackup(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, na
 		return err
 	}
 	result, err := t.Take(ctx, repo, f, env.Reporter)
+	if err == nil {
+		t.CheckTarget().SettleAfterBackup(ctx, repo, result.Manifest)
+	}
 	env.Reporter.Close()
 	return PrintBackup(env.App, result, err)
 }

@@ -222,6 +222,11 @@ func (r *keysRun) carryOut(ctx context.Context, plan keysPlan, d writeDecision) 
 		done, err = restorekeys.Apply(ctx, r.finder, r.client, r.places, d.writes)
 	}
 
+	mayBeMissed := r.flags.chooseSource() == fromNamedState && r.finder.Unlisted == nil
+	if err == nil && d.changesCluster() && mayBeMissed {
+		_, _ = t.CheckTarget().SettleMissed(ctx, r.repo, nil) // check reports what stays open
+	}
+
 	isInterrupted := err != nil && done.Saved != ""
 	if isInterrupted {
 		t.PrintNote("to continue, repeat the command%s", request.Repeat(r.flags.At, r.finder.Now))

@@ -119,6 +119,7 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 
 func (r *repairRun) gather(ctx context.Context, known repair.Known) (_ diagnosis.Facts, err error) {
 	target := r.CheckTarget()
+	target.Settles = !r.plan
 	target.Repair = func(f *diagnosis.Facts) {
 		f.Gone, f.Started = known.Gone, known.Started
 		if r.discovered == nil {

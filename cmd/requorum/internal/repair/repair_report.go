@@ -245,6 +245,18 @@ func findMissing(d diagnosis.Diagnosis, f diagnosis.Facts) (names []string) {
 	return names
 }
 
+// adviseUncompared returns what ends the doubt about a cluster that was not compared with its backups.
+func (r *repairRun) adviseUncompared() string {
+	stores := r.checked.Facts.Stores
+	isRebuilt := slices.ContainsFunc(r.checked.Problems, func(p check.Entry) bool { return p.Name == health.Rebuilt })
+	if !isRebuilt || len(stores.Unseen) > 0 || stores.Latest == nil {
+		return "repeat this command when its backups can be read"
+	}
+
+	diff, backup := advice.Run("diff", r.Cluster.Name, stores.Latest.ID), advice.Run("backup", r.Cluster.Name)
+	return fmt.Sprintf("if %s shows no loss, %s ends this doubt", r.Spell(diff.Command), r.Spell(backup.Command))
+}
+
 // judge returns the end of the last line, and the exit code.
 func (r *repairRun) judge(result repair.Result, report repaired) (outcome string, code int) {
 	isPartly := slices.ContainsFunc(r.steps, func(s repairStep) bool {
@@ -259,8 +271,7 @@ func (r *repairRun) judge(result repair.Result, report repaired) (outcome string
 	case report.OK && !isPartly:
 		return fmt.Sprintf("is repaired, in %.0f s", report.Seconds), cli.ExitOK
 	case result.Verdict() == diagnosis.NotCompared && len(r.checked.Critical()) == 0:
-		return "serves, but it is unknown whether it has all its data: repeat this command when its backups can be read",
-			cli.ExitPartly
+		return "serves, but it is unknown whether it has all its data: " + r.adviseUncompared(), cli.ExitPartly
 	case r.plan && len(result.Applied) > 0:
 		return "was not changed", cli.ExitOK
 	case result.Unanswered && missing != "":

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/deletion"
+	"github.com/requorum/requorum/internal/history/missed"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
@@ -37,7 +39,10 @@ acknowledge the id of the backup.
 For a day after a mass deletion, restore, restore-keys and export offer the state before it. If it was intended,
 acknowledge deletion@REVISION as they print it. That covers all mass deletions up to this revision.
 
-Who acknowledged what, and when, is stored beside its record, and "requorum runs" shows it. Nothing else changes.`,
+To give up stored writes that a restore did not see, acknowledge writes@BACKUP as check prints it. Retention can then
+delete their backups. With signers, this needs the signing key.
+
+Who acknowledged what, and when, is stored beside its record, and "requorum runs" shows it.`,
 		Args: env.ExactArgs("CLUSTER", "RUN"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runAcknowledge(cmd.Context(), env, &from, args[0], args[1], dryRun)
@@ -68,6 +73,9 @@ func runAcknowledge(ctx context.Context, env *wiring.Env, from *wiring.SourceFla
 	}
 	if strings.HasPrefix(id, decide.DeletionID) {
 		return acknowledgeDeletion(ctx, t, repo, id, dryRun)
+	}
+	if strings.HasPrefix(id, missed.IDPrefix) {
+		return acknowledgeMissed(ctx, t, repo, id, dryRun)
 	}
 	run, open, covered, err := check.FindRecord(ctx, repo, id)
 	if errors.Is(err, check.ErrNoRecord) {
@@ -136,11 +144,47 @@ func acknowledgeDeletion(ctx context.Context, t *wiring.Target, repo *repository
 	}
 	result := acknowledged{Cluster: t.Cluster.Name, Run: id,
 		Unproven: fmt.Sprint("the mass deletions up to revision ", revision)}
-	verb := "would acknowledge"
 	if !dryRun {
-		verb, result.Acknowledged = "acknowledged", new(newAcknowledgement(t, catalog.NewID(catalog.KindRun)))
+		result.Acknowledged = new(newAcknowledgement(t, catalog.NewID(catalog.KindRun)))
 		err = repo.Record(ctx, deletion.Acknowledgement(last.Line, revision, *result.Acknowledged))
 	}
+	return printAcknowledged(t, result, err)
+}
+
+// acknowledgeMissed gives up the stored writes with an id, which a restore did not see.
+func acknowledgeMissed(ctx context.Context, t *wiring.Target, repo *repository.Repository, id string,
+	dryRun bool) error {
+	open, err := t.CheckTarget().ListMissed(ctx, repo)
+	i := slices.IndexFunc(open, func(w missed.Writes) bool { return w.ID() == id })
+	switch {
+	case i < 0 && err != nil:
+		return err
+	case i < 0:
+		return cli.Usage("%s is unknown, or already settled: %s shows what is open", id,
+			advice.Mention(ctx, "check", t.Cluster.Name))
+	}
+
+	w, by := open[i], newAcknowledgement(t, "")
+	record, err := missed.NewRecord(repo.Changes().Trust, missed.Settlement{Line: w.Backup.Line, Revision: w.Revision}, by)
+	if err != nil {
+		return fmt.Errorf("%s is not acknowledged: %w; repeat the command where backups are signed", id, err)
+	}
+
+	result := acknowledged{Cluster: t.Cluster.Name, Run: id, Unproven: "the loss of the writes up to backup " + w.Ref()}
+	if !dryRun {
+		by.Run, result.Acknowledged = record.ID, &by
+		err = repo.Record(ctx, record)
+	}
+	return printAcknowledged(t, result, err)
+}
+
+// printAcknowledged prints an acknowledgement that has its own record. err is the result of writing the record.
+func printAcknowledged(t *wiring.Target, result acknowledged, err error) error {
+	verb := "acknowledged"
+	if result.Acknowledged == nil {
+		verb = "would acknowledge"
+	}
+
 	if errors.Is(err, repository.ErrNoStore) {
 		return err
 	}

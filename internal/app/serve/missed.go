@@ -1,0 +1,143 @@
+package serve
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/requorum/requorum/internal/history/diagnosis"
+	"github.com/requorum/requorum/internal/history/missed"
+	"github.com/requorum/requorum/internal/monitor/daemon"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/store/cache"
+	"github.com/requorum/requorum/internal/sys/clock"
+)
+
+const (
+	// compareAgainInterval is how long a comparison with missed writes is valid, and may take. It reads a whole backup.
+	compareAgainInterval = time.Hour
+	// compareRetryInterval is the time after which a comparison that has failed is repeated.
+	compareRetryInterval = 5 * time.Minute
+)
+
+// A lineCopy is a line in one store.
+type lineCopy struct{ store, line string }
+
+// lineEnds has the revision of the last backup of each line in the stores that answer. That of the current line is 0,
+// so that routine backups change nothing.
+type lineEnds map[lineCopy]int64
+
+func findLineEnds(s daemon.Stored) lineEnds {
+	ends := lineEnds{}
+	for _, b := range s.Backups {
+		if b.Current {
+			b.Revision = 0
+		}
+		for _, store := range b.Stores {
+			if s.StoreErr[store] == nil && !b.Imported {
+				at := lineCopy{store, b.Line}
+				ends[at] = max(ends[at], b.Revision)
+			}
+		}
+	}
+	return ends
+}
+
+func (e lineEnds) hasOtherThan(line string) bool {
+	for at := range e {
+		if at.line != line {
+			return true
+		}
+	}
+	return false
+}
+
+// A missedWatch finds stored writes that a restore did not see, by the rules of check. It searches beside the
+// observations: when the cluster begins a line, when the routine listing shows other lines, and while writes are open.
+type missedWatch struct {
+	facts  diagnosis.Facts
+	listed func() *lineEnds // nil before the first listing
+	search func(ctx context.Context, earlier []missed.Writes) ([]missed.Writes, error)
+	pause  time.Duration
+
+	line      string // with ends, what the last search began with
+	ends      lineEnds
+	cancel    context.CancelFunc
+	searching sync.WaitGroup
+
+	mu   sync.Mutex
+	open []missed.Writes
+}
+
+func (c clusterWork) newMissedWatch() *missedWatch {
+	return &missedWatch{facts: diagnosis.Facts{Cluster: c.Config.Name, Kubernetes: c.Check.Kubernetes},
+		listed: c.lineEnds.Load, pause: min(time.Minute, 10*c.interval),
+		search: func(ctx context.Context, earlier []missed.Writes) ([]missed.Writes, error) {
+			ctx, cancel := context.WithTimeout(cache.AllowListings(ctx, time.Now()), compareAgainInterval)
+			defer cancel()
+			return c.Check.SettleMissed(ctx, c.Repository, earlier)
+		}}
+}
+
+// update returns the open problems. line is that of the running cluster, or "". A search outlasts ctx, until stop is
+// called.
+func (m *missedWatch) update(ctx context.Context, line string) []health.Finding {
+	ends := m.listed()
+	if ends == nil {
+		return nil
+	}
+
+	hasChanged := line != m.line || !maps.Equal(*ends, m.ends)
+	m.line, m.ends = line, *ends
+	if hasChanged && ends.hasOtherThan(line) {
+		m.stop()
+		ctx, m.cancel = context.WithCancel(context.WithoutCancel(ctx))
+		m.searching.Go(func() { m.searchUntilSettled(ctx) })
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.facts.Missed = m.open
+	return health.JudgeMissed(m.facts)
+}
+
+// searchUntilSettled keeps what it has found while the cluster or a store cannot be asked.
+func (m *missedWatch) searchUntilSettled(ctx context.Context) {
+	var found []missed.Writes
+	var comparedAt time.Time
+	for {
+		validFor := compareAgainInterval
+		if slices.ContainsFunc(found, func(w missed.Writes) bool { return w.Unknown != "" }) {
+			validFor = compareRetryInterval
+		}
+		if time.Since(comparedAt) >= validFor {
+			found, comparedAt = nil, time.Now()
+		}
+
+		var err error
+		found, err = m.search(ctx, found)
+		if ctx.Err() != nil {
+			return
+		}
+		if err == nil || len(found) > 0 {
+			m.mu.Lock()
+			m.open = found
+			m.mu.Unlock()
+		}
+
+		isSettled := err == nil && len(found) == 0
+		if isSettled || clock.Sleep(ctx, m.pause) != nil {
+			return
+		}
+	}
+}
+
+// stop ends the search, and waits for it.
+func (m *missedWatch) stop() {
+	if m.cancel != nil {
+		m.cancel()
+		m.searching.Wait()
+	}
+}

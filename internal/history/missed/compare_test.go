@@ -1,0 +1,78 @@
+package missed
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/requorum/requorum/internal/history/keydiff"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// play returns the keys after steps such as "a=1", "-a" and "restore", their revision, and that of the last source.
+func play(steps string) (keys iter.Seq2[keydiff.Key, error], revision, source int64) {
+	all, revision := map[string]*mvccpb.KeyValue{}, int64(1)
+	for step := range strings.FieldsSeq(steps) {
+		if step == "restore" {
+			source, revision = revision, revision+catalog.RestoreRaise
+			continue
+		}
+
+		revision++
+		key, value, isPut := strings.Cut(step, "=")
+		if !isPut {
+			delete(all, key[1:])
+			continue
+		}
+		if all[key] == nil {
+			all[key] = &mvccpb.KeyValue{Key: []byte(key), CreateRevision: revision}
+		}
+		all[key].Value, all[key].ModRevision = []byte(value), revision
+		all[key].Version++
+	}
+
+	return keydiff.Running(func(yield func(*mvccpb.KeyValue, error) bool) {
+		for _, key := range slices.Sorted(maps.Keys(all)) {
+			if !yield(all[key], nil) {
+				return
+			}
+		}
+	}), revision, source
+}
+
+func TestCompareKeys(t *testing.T) {
+	for _, test := range []struct {
+		name, stored, running string
+		isRecorded            bool
+		want                  Lack
+	}{
+		{"the same", "a=1 b=1", "a=1 b=1 restore", false, Lack{}},
+		{"a later disk", "a=1 b=1 c=1", "a=1 b=1 c=1 -c b=2 restore", false, Lack{}},
+		{"work since", "a=1 b=1 c=1", "a=1 b=1 c=1 restore -a c=2 d=1", false, Lack{}},
+		{"the last key is deleted since", "a=1 b=1", "a=1 b=1 restore -b", true, Lack{}},
+		{"an earlier state", "a=1 b=1 c=1 a=2 -b", "a=1 b=1 restore", false, Lack{Missing: 1, Changed: 1, Undeleted: 1}},
+		{"put back", "a=1 b=1 c=1 a=2 -b", "a=1 b=1 restore a=2 c=1 -b", true, Lack{}},
+		{"overwritten since", "a=1 a=2", "a=1 restore a=3 a=4", true, Lack{Changed: 1}},
+		{"empty", "a=1 b=1", "restore", false, Lack{Missing: 2}},
+		{"an empty start has overtaken", "a=1 b=1", "x=1 x=2 x=3 restore", true, Lack{Missing: 2}},
+		{"an old disk has overtaken", "a=1 b=1 c=1", "a=1 b=1 b=2 b=3 restore", true, Lack{Missing: 1, Changed: 1}},
+		{"two restores", "a=1 b=1", "a=1 restore x=1 restore", true, Lack{Missing: 1}},
+		{"noise", "a=1 /registry/leases/x=1", "a=1 restore", true, Lack{}},
+	} {
+		stored, end, _ := play(test.stored)
+		running, revision, source := play(test.running)
+		w := Writes{End: End{Revision: end}, By: catalog.Line{FirstRevision: revision, Sight: &catalog.Sight{}}}
+		if test.isRecorded {
+			w.By.Sight.Source = source
+		}
+
+		got, err := w.compareKeys(stored, running)
+		if err != nil || got != test.want {
+			t.Errorf("%s: got %#v, %v; want %#v", test.name, got, err, test.want)
+		}
+	}
+}

@@ -1,0 +1,96 @@
+package missed
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// recordKind is the kind of the records that settle missed writes.
+const recordKind = "writes"
+
+// clockSlack is how much earlier than a backup the record about it can be dated.
+const clockSlack = 24 * time.Hour
+
+// ErrCannotSign means that a record would not count.
+var ErrCannotSign = errors.New("signers are configured, and this machine has the key of none of them")
+
+// A signedSettlement is the detail of a record.
+type signedSettlement struct {
+	Settlement
+	Signature string `json:"signature,omitempty"`
+}
+
+func (s Settlement) signedText() string {
+	return fmt.Sprintf("%s %d %s %d", s.Line, s.Revision, s.ClusterID, s.At)
+}
+
+func (s signedSettlement) counts(guard *trust.Guard) bool {
+	return !guard.Requires() || guard.Verifies(trust.Writes, s.signedText(), s.Signature)
+}
+
+// NewRecord returns the record of a settlement. The only error is [ErrCannotSign].
+func NewRecord(guard *trust.Guard, s Settlement, by catalog.Acknowledgement) (catalog.Run, error) {
+	signed := signedSettlement{Settlement: s, Signature: guard.Sign(trust.Writes, s.signedText())}
+	if !signed.counts(guard) {
+		return catalog.Run{}, ErrCannotSign
+	}
+
+	outcome := "ok"
+	if s.ClusterID == "" {
+		outcome = "acknowledged"
+	}
+
+	detail, _ := json.Marshal(signed) // texts and numbers
+	return catalog.Run{ID: catalog.NewID(catalog.KindRun), Kind: recordKind, Outcome: outcome,
+		Cluster: by.Cluster, Host: by.Host, User: by.User, Started: by.Time.UTC(), Detail: detail}, nil
+}
+
+// Read gathers the facts for [Find], and returns its result. It makes no request unless a restore has lacked a store.
+// With an error, there can be more writes.
+func Read(ctx context.Context, repo *repository.Repository, lines []catalog.Line, snaps []catalog.Snapshot) (
+	[]Writes, error) {
+	archive := repo.Changes()
+	f := Facts{Lines: lines, Ends: Ends(snaps, changes.Listing{}), NeedsSignature: archive.Trust.Requires()}
+
+	after := int64(changes.Newest)
+	for i, l := range lines {
+		end, hasBackup := f.Ends[l.Line]
+		if hasBackup && len(f.findBlindSuccessors(i)) > 0 {
+			after = min(after, end.Revision)
+		}
+	}
+	if after == changes.Newest {
+		return nil, nil
+	}
+
+	captured := archive.List(ctx, lines, after)
+	f.Ends = Ends(snaps, captured)
+	open := Find(f)
+	if len(open) == 0 {
+		return nil, captured.Err
+	}
+
+	f.Settled = readSettled(ctx, repo, open[0].Backup.Time.Add(-clockSlack))
+	return Find(f), captured.Err
+}
+
+// readSettled returns [Facts].Settled by the records since a time.
+func readSettled(ctx context.Context, repo *repository.Repository, since time.Time) (settled []Settlement) {
+	runs, _ := repo.RunsOf(ctx, recordKind, since) // without their record, writes stay open
+	for _, run := range runs {
+		var s signedSettlement
+		err := json.Unmarshal(run.Detail, &s)
+		if err == nil && s.counts(repo.Changes().Trust) {
+			settled = append(settled, s.Settlement)
+		}
+	}
+	return settled
+}

@@ -1,0 +1,51 @@
+package restore
+
+import (
+	"slices"
+
+	"github.com/requorum/requorum/internal/history/holdings"
+	"github.com/requorum/requorum/internal/history/missed"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// describeSight returns what a plan has seen of the stores, or nil if it has seen them all.
+func (ar *archive) describeSight(history *storedHistory, plan *Plan) *catalog.Sight {
+	if ar.Sandbox || ar.Elsewhere != nil { // the run replaces no history of these stores
+		return nil
+	}
+
+	stores := ar.holdings(history)
+	unseen := slices.Concat(stores.Names(holdings.Unreachable), stores.Names(holdings.Obscured),
+		stores.Names(holdings.Empty))
+	if len(unseen) == 0 && history.captured.Err != nil {
+		unseen = stores.Names(holdings.Known)
+	}
+	if len(unseen) == 0 {
+		return nil
+	}
+
+	sight := &catalog.Sight{Unseen: unseen, Reached: map[string]int64{}}
+	for line, end := range missed.Ends(history.snaps, history.captured) {
+		sight.Reached[line] = end.Revision
+	}
+	if plan.LastServed.Kind == MomentServing {
+		sight.Served = plan.LastServed.Time
+	}
+	return sight
+}
+
+// sightOfLine returns the sight of the plan with the revision that the run has installed, or nil.
+func (p *Plan) sightOfLine() *catalog.Sight {
+	// If the source is the disk of a restore that no store has recorded, the doubt about that restore passes on.
+	isUnrecorded := p.Source.Kind == "survivor" && p.Source.Line == "" && p.Source.Revision >= catalog.RestoreRaise
+	if isUnrecorded && p.Elsewhere == "" {
+		return &catalog.Sight{Source: p.Source.Revision}
+	}
+	if p.Sight == nil {
+		return nil
+	}
+
+	sight := *p.Sight
+	sight.Source = p.Source.Revision
+	return &sight
+}
