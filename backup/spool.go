@@ -68,16 +68,35 @@ func (s Spool) Ready(size int64) error {
 	if err := disk.MkdirAll(s.Dir); err != nil {
 		return s.explainUnwritable(err)
 	}
-	var fs unix.Statfs_t
-	if err := unix.Statfs(s.Dir, &fs); err != nil {
-		return fmt.Errorf("%w %s: %w", ErrSpool, s.Dir, err)
+	free, err := disk.Free(s.Dir)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrSpool, err)
 	}
 	if !s.AllowMemory && disk.IsInMemory(s.Dir) {
 		return fmt.Errorf("%w %s is in memory (tmpfs), and a database there takes memory from etcd: "+
 			"set spool_dir to a directory on disk, or allow it with allow_tmpfs_spool%s", ErrSpool, s.Dir,
 			changes.MoveAdvice(s.Dir))
 	}
-	free := int64(fs.Bavail) * int64(fs.Bsize)
+	return s.requireRoom(free, size)
+}
+
+// CheckRoom returns ErrSpool if the disk of the directory is known to have too little space for size bytes. It creates
+// nothing, and needs no right to write.
+func (s Spool) CheckRoom(size int64) error {
+	for dir := s.Dir; ; dir = filepath.Dir(dir) {
+		free, err := disk.Free(dir)
+		if err == nil {
+			return s.requireRoom(free, size)
+		}
+
+		wouldBeCreated := errors.Is(err, os.ErrNotExist) && dir != filepath.Dir(dir)
+		if !wouldBeCreated {
+			return nil
+		}
+	}
+}
+
+func (s Spool) requireRoom(free, size int64) error {
 	size = min(size, math.MaxInt64/2) // an impossible size must not overflow
 	if need := size + size/spareShare + spareBytes; free < need {
 		return fmt.Errorf("%w %s has %s free, but this database needs %s, including a reserve: "+

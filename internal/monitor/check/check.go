@@ -40,6 +40,8 @@ type Target struct {
 	Agents     func() ([]agents.Configured, error)              // nil without configured agents
 	// Create returns an empty file without a name, for captured changes. If it is nil, no deletion is searched for.
 	Create func(size int64) (*os.File, error)
+	// CheckRoom returns an error if the spool is known to lack the space for a database. It can be nil.
+	CheckRoom func(size int64) error
 
 	Distribution   distribution.Name // that restores the cluster, or ""
 	HasNoEndpoints bool              // so only the backups are checked
@@ -61,6 +63,7 @@ func Run(ctx context.Context, t Target, wait time.Duration) (*Result, error) {
 	if len(c.observed.Members) > 0 {
 		t.diagnose(ctx, c)
 	}
+	t.checkSpool(c)
 	switch {
 	case t.HasNoEndpoints:
 		c.addUnseen("etcd itself", ", because the configuration has no endpoints")

@@ -40,7 +40,7 @@ const (
 	Fragmentation = "fragmentation"   // of the database file
 	Lag           = "lag"             // entries that a member has not applied
 	SlowDisk      = "slow_disk"       // fsyncs of a member's raft log
-	DiskFull      = "disk_full"       // no room for the next file of a raft log; only check reports it
+	DiskFull      = "disk_full"       // no room for a raft log, or in the spool; only check reports it
 	Deletion      = "deletion"        // many keys were deleted, and no one has acknowledged that
 	Clock         = "clock_skew"      // of a member, against this machine
 	Certificate   = "certificate"     // of a member or our own, near its end
