@@ -145,8 +145,15 @@ func (c clusterProbe) describeProtection(ctx context.Context, say func(string, .
 		return
 	}
 	for _, v := range repo.Changes().Trust.Views {
-		if isBucket(v.Name) {
-			say("%s: store %s %s", c.Name, v.Name, v.Protection(ctx, snaps, time.Now()))
+		if !isBucket(v.Name) {
+			continue
+		}
+
+		p := v.ReadProtection(ctx, snaps, time.Now())
+		if p.LacksLock {
+			c.warn("%s: store %s has the setting lock, but %s", c.Name, v.Name, p.Text)
+		} else {
+			say("%s: store %s %s", c.Name, v.Name, p.Text)
 		}
 	}
 }

@@ -138,7 +138,7 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (daemon.Cluster, error) 
 			c.lineEnds.Store(new(findLineEnds(s)))
 			found := health.Stored{Snapshots: s.Backups, SnapshotsErr: s.Err, Complete: s.Complete, Holds: s.Holds,
 				HoldsErr: s.HoldsErr, Verdicts: check.OpenVerdicts(s.Restores, s.Backups), VerdictsErr: s.RestoresErr,
-				Tampered: s.Tampered, Readiness: s.Readiness}
+				Tampered: s.Tampered, Unlocked: s.Unlocked, Readiness: s.Readiness}
 			if found.LastDrillErr = s.DrillErr; s.Drill != nil {
 				found.LastDrill = s.Drill.Time
 			}

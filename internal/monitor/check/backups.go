@@ -58,6 +58,7 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	now := time.Now()
 	t.checkNewest(ctx, repo, &f, now, c)
 	f.stored.Tampered = repo.Changes().Trust.Audit(ctx)
+	f.stored.Unlocked = repo.Changes().Trust.FindUnlocked(ctx, f.stored.Snapshots, now)
 	t.readReadiness(ctx, repo, &f.stored, v, c)
 	c.add(f.stored.Judge(c.Cluster, now, t.Objectives)...)
 }

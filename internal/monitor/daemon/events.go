@@ -142,6 +142,7 @@ type Stored struct {
 	newest       string // the backup of Agents
 
 	Tampered   []problem.Problem // what others have done to the backups
+	Unlocked   []string          // the stores whose newest backup lacks the configured lock
 	protection map[string]string // by store: whether it refuses deletion
 
 	// With capture: the last moment at which everything was known to be stored, and when the oldest stream began.
@@ -166,7 +167,7 @@ func (s Stored) Known() bool { return s.Complete || len(s.Backups) > 0 }
 func (s *Stored) addEarlier(old Stored) {
 	if s.Err != nil {
 		away := repository.StoreErrors(s.Err)
-		s.Complete = old.Complete
+		s.Complete, s.Unlocked = old.Complete, old.Unlocked
 		if len(s.Tampered) == 0 {
 			s.Tampered = old.Tampered
 		}

@@ -143,7 +143,11 @@ func (s *Stored) readTrust(ctx context.Context, repo *repository.Repository) {
 		return
 	}
 	for _, v := range guard.Views {
-		s.protection[v.Name] = v.Protection(ctx, s.Backups, s.begun)
+		p := v.ReadProtection(ctx, s.Backups, s.begun)
+		s.protection[v.Name] = p.Text
+		if p.LacksLock {
+			s.Unlocked = append(s.Unlocked, v.Name)
+		}
 	}
 	isTampering := func(p problem.Problem) bool { return p.Name == "" }
 	if guard.Requires() && !slices.ContainsFunc(s.Tampered, isTampering) { // no manifest names the newest backup

@@ -49,6 +49,7 @@ const (
 	RPO           = "rpo"             // no proven backup within the objective, or none at all
 	BadBackup     = "bad_backup"      // a backup failed its verification, or in its latest drill
 	Tampered      = "tampered"        // others have hidden, replaced, planted or removed backups
+	Unlocked      = "unlocked"        // the newest backup in a store lacks the configured lock
 	Unverified    = "unverified"      // no backup was verified for too long
 	DrillAge      = "drill_age"       // no drill within the objective
 	ReadinessAge  = "readiness_age"   // the hosts were not tried within the objective
@@ -62,7 +63,7 @@ const (
 var Names = []string{
 	Quorum, Access, MemberDown, Unasked, Mixed, NoSpace, Corrupt, Database, Fragmentation, Lag, Clock, Certificate,
 	Leaders, Rebuilt, Diverged, WentBack, Tampered, SlowDisk, DiskFull, Deletion, MissingWrites,
-	RPO, BadBackup, Unverified, DrillAge, ReadinessAge, Stores, Held, Unproven, Agents, Capture, CaptureGap,
+	RPO, BadBackup, Unlocked, Unverified, DrillAge, ReadinessAge, Stores, Held, Unproven, Agents, Capture, CaptureGap,
 	Files, NotReady,
 }
 

@@ -22,6 +22,7 @@ type Stored struct {
 	Complete     bool               // no backup is missing, because an earlier listing had no error
 	LacksDisk    bool               // the disk of a store is not mounted, and may have further backups
 	Tampered     []problem.Problem  // with names only if they are no tampering
+	Unlocked     []string           // the stores whose newest backup lacks the configured lock
 	Holds        []catalog.Hold
 	HoldsErr     error
 	Verdicts     []Verdict // of restores that did not prove everything, unless a person acknowledged them
@@ -96,6 +97,7 @@ func (s Stored) Judge(name string, now time.Time, o Objectives) []Finding {
 	for _, p := range s.Tampered {
 		j.add(p.Severity, cmp.Or(p.Name, Tampered), "", p.What, p.Advice)
 	}
+	j.locks()
 	j.badBackups()
 	j.age()
 	j.gaps()
@@ -135,6 +137,17 @@ func (j *storedJudgement) fail(severity problem.Severity, kind, what string, err
 
 // known reports whether Snapshots has all backups.
 func (j *storedJudgement) known() bool { return j.SnapshotsErr == nil || j.Complete }
+
+// locks finds the stores that do not protect the backups as they are configured to.
+func (j *storedJudgement) locks() {
+	for _, store := range j.Unlocked {
+		backup := advice.Run("backup", j.name)
+		j.offer(problem.Warning, Unlocked, store,
+			"store "+store+" has the setting lock, but its server reports no lock of the newest backup",
+			backup.OnlyIf("that backup was taken without the setting"),
+			backup.After("use a server and a bucket with object lock, or remove the setting"))
+	}
+}
 
 // badBackups finds backups that failed their last verification, in any store, or their last drill.
 func (j *storedJudgement) badBackups() {

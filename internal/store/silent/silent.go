@@ -90,3 +90,6 @@ func (s *store) Abort(ctx context.Context, u storage.Unfinished) error {
 func (s *store) Now(ctx context.Context) (time.Time, error) {
 	return storage.AsSweeper(s.Store).Now(ctx)
 }
+
+// Unwrap is for package objectlock.
+func (s *store) Unwrap() (any, string) { return s.Store, "" }

@@ -3,7 +3,6 @@ package trust
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"iter"
@@ -243,32 +242,6 @@ func (v *View) Extend(ctx context.Context, now time.Time, keys ...string) error 
 		})
 	}
 	return group.Wait()
-}
-
-// Protection returns for a person whether the store refuses to delete its newest backup. It believes the server, and
-// not the configuration. snaps are just listed.
-func (v *View) Protection(ctx context.Context, snaps []catalog.Snapshot, now time.Time) string {
-	b, prefix, ok := objectlock.BucketOf(v)
-	if !ok {
-		return "is not known to refuse deletion"
-	}
-	text := "has no backup yet that shows whether it refuses deletion"
-	if snaps = copiesIn(v.Name, snaps); len(snaps) > 0 {
-		key := snaps[len(snaps)-1].ManifestKey()
-		switch l, err := v.locks.read(v.oldest(ctx, key), b, prefix+key); {
-		case err != nil:
-			text = "does not show whether it refuses deletion (s3:GetObjectRetention)"
-		case l.Until.After(now):
-			text = fmt.Sprintf("refuses to delete the newest backup until %s (%s mode)", l.Until.UTC().Format(time.RFC3339),
-				l.Mode)
-		default:
-			text = "reports no lock against deletion of the newest backup"
-		}
-	}
-	if why := b.Unversioned(); why != "" {
-		text += "; hidden or overwritten backups are not found, because " + why
-	}
-	return text
 }
 
 func copiesIn(store string, snaps []catalog.Snapshot) []catalog.Snapshot {
