@@ -34,7 +34,7 @@ func (r *backupRun) check(ctx context.Context, file *os.File, o dbfile.CheckOpti
 		return dbfile.Report{}, err
 	}
 	done := r.startStage(StageCheck, size)
-	o.Select = r.Agents.Select
+	o.Select = selectKubernetes(r.Agents.Select)
 	o.Progress = difference(func(n int64) { r.Progress.Advance(StageCheck, n) })
 	report, err := dbfile.CheckInChild(ctx, file, o)
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/k8s/files"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -50,15 +52,37 @@ func (r *backupRun) readFacts(ctx context.Context, report dbfile.Report) catalog
 	return facts
 }
 
-// readFiles returns the files to store, and lists them in the manifest.
-func (r *backupRun) readFiles(ctx context.Context, m *catalog.Manifest) map[string][]byte {
+// readFiles returns the files to store, and lists them in the manifest, with what they lack for a database.
+func (r *backupRun) readFiles(ctx context.Context, m *catalog.Manifest, db dbfile.Report) map[string][]byte {
 	if r.Files == nil {
 		return nil
 	}
-	files, failed := r.Files(ctx)
-	m.Files, m.MissingFiles = slices.Sorted(maps.Keys(files)), slices.Sorted(maps.Keys(failed))
+	found, failed := r.Files(ctx)
+	m.Files, m.MissingFiles = slices.Sorted(maps.Keys(found)), slices.Sorted(maps.Keys(failed))
 	for _, path := range m.MissingFiles {
 		r.warn("the file %s is not stored: %v", path, failed[path])
 	}
-	return files
+
+	m.MissingKeys = findMissingKeys(*m, db, found)
+	if len(m.MissingKeys) > 0 {
+		r.warn("%s: %s", kubeadm.DescribeMissingKeys("this backup", m.MissingKeys), kubeadm.AddKeysStep)
+	}
+	return found
+}
+
+// findMissingKeys returns the encryption keys of Kubernetes that the files of a backup lack. Without configured files,
+// the keys are kept elsewhere on purpose.
+func findMissingKeys(m catalog.Manifest, db dbfile.Report, stored files.Set) []string {
+	if len(m.Files)+len(m.MissingFiles) == 0 {
+		return nil
+	}
+	return kubeadm.FindMissingKeys(db.Index, stored.Keys())
+}
+
+// selectKubernetes returns a selection that includes what findMissingKeys needs.
+func selectKubernetes(s dbfile.Select) dbfile.Select {
+	if !slices.Contains(s.Suffixes, kubeadm.Marker) {
+		s.Suffixes = append(slices.Clip(s.Suffixes), kubeadm.Marker)
+	}
+	return s
 }

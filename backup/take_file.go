@@ -73,7 +73,7 @@ func (r *backupRun) backUpFile(ctx context.Context) (Result, error) {
 	manifest.Gaps, manifest.BlindGaps = endBy(source.gaps.Last, f.modified), endBy(source.gaps.Blind, f.modified)
 	manifest.Moments = r.joinMoments(source, f.previous, manifest)
 	facts := r.readFacts(ctx, f.report)
-	facts.Files = r.readFiles(ctx, &manifest)
+	facts.Files = r.readFiles(ctx, &manifest, f.report)
 	r.compareKeys(ctx, f.previous, manifest.Keys)
 	if !source.newLine {
 		r.noteDeletions(ctx, source, deletion.Database{File: f.file, Report: f.report}, &manifest, &facts)

@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/text/advice"
@@ -254,8 +255,8 @@ func (r *verifyRun) verifyContents(ctx context.Context, store string, part catal
 	}
 	defer file.Close()
 	var fetched bool
-	db, err := state.Open(ctx, state.Stored(r.Repository, part, m).Whole(), file,
-		state.OpenOptions{Progress: r.Progress, Fetched: func() { fetched = true }})
+	db, err := state.Open(ctx, state.Stored(r.Repository, part, m).Whole(), file, state.OpenOptions{
+		Select: selectKubernetes(dbfile.Select{}), Progress: r.Progress, Fetched: func() { fetched = true }})
 	opened := "decompressed"
 	if m.Sealed() {
 		opened = "decrypted and decompressed"
@@ -285,6 +286,13 @@ func (r *verifyRun) verifyContents(ctx context.Context, store string, part catal
 	if err := differences(checks); err != nil {
 		return fmt.Errorf("%w: the copy in %s differs from its manifest: %w", ErrVerify, store, err)
 	}
+
+	// This is no damage, because machines that have the keys can use the backup.
+	missing := findMissingKeys(m, report, facts.Files)
+	if len(missing) > 0 {
+		r.warn(errors.New(kubeadm.DescribeMissingKeys("this backup", missing) + ": " + kubeadm.AddKeysStep))
+	}
+
 	if r.Scope == ScopeDeep {
 		return r.verifyServed(ctx, file, m)
 	}

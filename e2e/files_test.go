@@ -132,7 +132,10 @@ func TestMissingKeyWithoutMembers(t *testing.T) {
 	s.file("requorum.yaml", regexp.MustCompile(`    members:\n(      .*\n)+`).ReplaceAllString(string(text), ""))
 	etcdtest.Put(t, s.Client(t), "/registry/namespaces/kube-system", "k8s\x00")
 	etcdtest.Put(t, s.Client(t), "/registry/secrets/a/b", "k8s:enc:secretbox:v1:key:"+strings.Repeat("x", 64))
-	s.backup()
+	const lack = `lack secretbox key "key"`
+	s.run("backup", "dcs").Exits(t, command.ExitOK, lack)
+	s.run("verify", "dcs", "--deep").Exits(t, command.ExitOK, lack)
+	s.run("check", "dcs").Exits(t, checkWarning, lack)
 	s.run("config", "check").Exits(t, command.ExitPartly, `it needs secretbox key "key"`,
 		"add the encryption configuration to files")
 	s.run("check", "dcs").Exits(t, checkWarning, "data failed")

@@ -101,6 +101,8 @@ type Manifest struct {
 	// Files are the paths of the files in the facts. MissingFiles were configured, and could not be stored.
 	Files        []string `json:"files,omitempty"`
 	MissingFiles []string `json:"missing_files,omitempty"`
+	// MissingKeys are the names of the encryption keys that objects of Kubernetes need, and that the files lack.
+	MissingKeys []string `json:"missing_keys,omitempty"`
 
 	CompactRevision int64  `json:"compact_revision"`
 	HashKV          HashKV `json:"hash_kv"` // computed from the file

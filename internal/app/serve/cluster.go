@@ -142,7 +142,7 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (daemon.Cluster, error) 
 			if found.LastDrillErr = s.DrillErr; s.Drill != nil {
 				found.LastDrill = s.Drill.Time
 			}
-			found.MissingFiles = s.MissingFiles
+			found.MissingFiles, found.MissingKeys = s.MissingFiles, s.MissingKeys
 			found.Changes = health.Changes{Stored: s.Captured, Began: s.CaptureBegan, Ranges: s.Ranges}
 			if now.Sub(s.Starting) < 2*time.Duration(cl.Capture)+capturePatience { // the cluster may have been idle
 				found.Changes.Stored = now

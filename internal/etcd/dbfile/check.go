@@ -237,7 +237,7 @@ func (c *checker) walk(p *pages) (Report, []lease, error) {
 	r.StorageVersion, r.RaftTerm, r.ConsistentIndex = m.storageVersion, m.term, m.consistentIndex
 	r.Index = &Index{
 		revision: r.Revision, sel: c.opts.Select, keys: s.sortedIndex(), live: s.live, count: s.keys,
-		truncated: s.truncated,
+		truncated: s.truncated, encrypted: s.encrypted.objects,
 	}
 	return r, leases, nil
 }

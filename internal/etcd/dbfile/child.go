@@ -43,9 +43,10 @@ type message struct {
 	Leases []lease            `json:"leases,omitempty"`
 	Live   []byte             `json:"live,omitempty"` // a part of rowMarks.bits
 
-	Report    *Report  `json:"report,omitempty"`
-	Truncated bool     `json:"truncated,omitempty"` // the Truncated field of the Index
-	Failure   *failure `json:"failure,omitempty"`
+	Report    *Report            `json:"report,omitempty"`
+	Truncated bool               `json:"truncated,omitempty"` // the Truncated field of the Index
+	Encrypted []*mvccpb.KeyValue `json:",omitempty"`
+	Failure   *failure           `json:"failure,omitempty"`
 }
 
 type failure struct{ Stage, Text string }
@@ -122,7 +123,7 @@ func (c *childReply) read(r io.Reader) error {
 		case m.Failure != nil:
 			return &CheckError{Stage: m.Failure.Stage, Err: errors.New(m.Failure.Text)}
 		case m.Report != nil:
-			index.revision, index.truncated = m.Report.Revision, m.Truncated
+			index.revision, index.truncated, index.encrypted = m.Report.Revision, m.Truncated, m.Encrypted
 			index.live.n, index.count = m.Report.Rows, m.Report.Keys
 			m.Report.Index = index
 			c.report = m.Report
@@ -233,7 +234,7 @@ func serve(f *os.File, in io.Reader, out io.Writer) error {
 			return err
 		}
 	}
-	last := message{Report: &report, Truncated: report.Index.truncated}
+	last := message{Report: &report, Truncated: report.Index.truncated, Encrypted: report.Index.encrypted}
 	report.Index = nil
 	return reply.Encode(last)
 }

@@ -31,6 +31,8 @@ type Index struct {
 	keys     []*mvccpb.KeyValue // in key order
 	leases   map[int64]int64    // granted TTL in seconds by lease ID
 
+	encrypted []*mvccpb.KeyValue
+
 	truncated bool     // some values are missing
 	live      rowMarks // marks the rows that contain the current state of a live key
 	count     int64    // number of all live keys

@@ -45,6 +45,7 @@ type scan struct {
 	otherKeys bool           // they contradict it
 
 	tombstones Tombstones
+	encrypted  encryptedExamples
 
 	covered                 suffixCRC // checksum of the rows that HashKV covers
 	everything              suffixCRC // the same if no key is live; computed only while liveCount is 0
@@ -84,6 +85,7 @@ type scannedRow struct {
 	leased   bool
 	name     uint16 // for a census
 	since    int64  // the create revision
+	cipher   uint32 // see hashEncryptionKey
 }
 
 // decodePage decodes a leaf page of the key bucket. It does not change s, and can run at the same time as addPage.
@@ -99,7 +101,7 @@ func (s *scan) decodePage(g page, d *scannedPage) error {
 		d.rows[i] = scannedRow{
 			rowKey: r, hash: s.seen.hash(kv.key), size: len(k) + len(v), created: kv.version == 1, visible: key != "",
 			selected: s.exact[key] || s.sel.Matches(key), leased: kv.lease != 0,
-			name: census.Name(kv.key), since: kv.create,
+			name: census.Name(kv.key), since: kv.create, cipher: hashEncryptionKey(kv.value),
 		}
 	}
 	d.all = checksumRows(g, nil)
@@ -142,11 +144,15 @@ func (s *scan) addPage(g page, d *scannedPage) error {
 			if r.visible && (r.leased || r.selected) {
 				s.toIndex = append(s.toIndex, i)
 			}
+			if r.cipher != 0 {
+				s.encrypted.consider(i, r.cipher)
+			}
 		}
 		s.inEverything[i] = r.main != s.compact || !r.tombstone
 		s.inCovered[i] = r.main > s.compact || live
 	}
-	if !undecided && len(s.toIndex) == 0 && !slices.Contains(s.inCovered, false) { // as in most pages
+	copiesRows := len(s.toIndex)+len(s.encrypted.pending) > 0
+	if !undecided && !copiesRows && !slices.Contains(s.inCovered, false) { // as in most pages
 		s.covered.prepend(d.all)
 		return nil
 	}
@@ -154,6 +160,7 @@ func (s *scan) addPage(g page, d *scannedPage) error {
 		for _, i := range s.toIndex {
 			s.addToIndex(g, i, &d.rows[i])
 		}
+		s.encrypted.copyPending(g)
 		s.covered.prepend(d.checksum(g, s.inCovered))
 		if undecided {
 			s.everything.prepend(d.checksum(g, s.inEverything))

@@ -4,6 +4,7 @@ package kubeadm
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -119,3 +120,30 @@ func (s *State) Try(keys kube.Keys) (t Trial) {
 	}
 	return t
 }
+
+// FindMissingKeys returns the names of the encryption keys that the cluster in an index needs, and that keys lacks or
+// has with another secret. Unlike [State.Try], it decrypts only one object for each name. index is as for [Prefix].
+func FindMissingKeys(index *dbfile.Index, keys kube.Keys) (names []string) {
+	if len(index.Encrypted()) == 0 || Prefix(index) == "" {
+		return nil
+	}
+
+	for _, kv := range index.Encrypted() {
+		_, err := keys.Decrypt(kv.Key, kv.Value)
+		hasPlugin := errors.Is(err, kube.ErrKMS) && len(keys.Matching(kv.Value)) > 0
+		if err != nil && !hasPlugin {
+			name, _ := kube.KeyOf(kv.Value)
+			names = append(names, safetext.Line(fmt.Sprintf("%.200s", name)))
+		}
+	}
+	return names
+}
+
+// DescribeMissingKeys returns what the result of [FindMissingKeys] means for a backup, such as "this backup".
+func DescribeMissingKeys(backup string, names []string) string {
+	return "the files of " + backup + " lack " + safetext.Line(strings.Join(names, " and ")) +
+		", so new machines could not decrypt the objects of Kubernetes"
+}
+
+// AddKeysStep is what a person does about missing keys, before the next backup.
+const AddKeysStep = "make sure that files names the encryption configuration of the API servers"

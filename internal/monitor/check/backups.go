@@ -148,7 +148,7 @@ func (t Target) checkNewest(ctx context.Context, repo *repository.Repository, f 
 	}
 
 	manifest, _ := repo.Manifest(ctx, newest) // FailUnreadable has read it
-	s.MissingFiles = manifest.MissingFiles
+	s.MissingFiles, s.MissingKeys = manifest.MissingFiles, manifest.MissingKeys
 
 	// A backup is known to be missing only if every store was listed.
 	if s.SnapshotsErr == nil {

@@ -139,7 +139,8 @@ type Stored struct {
 	Agents  []AgentState   // in the newest backup; nil: unknown, or no agent is configured
 	// MissingFiles are the configured files that the newest backup lacks.
 	MissingFiles []string
-	newest       string // the backup of Agents
+	MissingKeys  []string // of Kubernetes, in its files
+	newest       string   // the backup of Agents
 
 	Tampered   []problem.Problem // what others have done to the backups
 	Unlocked   []string          // the stores whose newest backup lacks the configured lock

@@ -177,7 +177,8 @@ func (s *Stored) readAgents(ctx context.Context, repo *repository.Repository, ol
 	}
 	s.newest = newest.ID
 	if old != nil {
-		if s.MissingFiles = old.MissingFiles; old.newest == s.newest {
+		s.MissingFiles, s.MissingKeys = old.MissingFiles, old.MissingKeys
+		if old.newest == s.newest {
 			s.Agents = old.Agents
 			return
 		}
@@ -187,7 +188,7 @@ func (s *Stored) readAgents(ctx context.Context, repo *repository.Repository, ol
 		s.newest = "" // the next listing tries again
 		return
 	}
-	s.MissingFiles = m.MissingFiles
+	s.MissingFiles, s.MissingKeys = m.MissingFiles, m.MissingKeys
 	facts, err := repo.Facts(ctx, *newest, m)
 	if err != nil { // the backup may be encrypted, and serve may not have the key
 		return

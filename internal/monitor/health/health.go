@@ -34,7 +34,7 @@ const (
 	MissingWrites = "missing_writes"  // the cluster lacks stored writes that a restore did not see
 	Capture       = "capture"         // changes are not stored
 	CaptureGap    = "capture_gap"     // recent revisions cannot be restored, despite capture
-	Files         = "files"           // the newest backup lacks configured files
+	Files         = "files"           // the newest backup lacks configured files, or a key of Kubernetes
 	NotReady      = "not_ready"       // a restore would not work, as its last rehearsal or a glance shows
 	Database      = "database_size"   // against the quota
 	Fragmentation = "fragmentation"   // of the database file

@@ -9,6 +9,7 @@ import (
 
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/history/readiness"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/internal/text/safetext"
@@ -31,6 +32,7 @@ type Stored struct {
 	LastDrillErr error     // why it is unknown
 	Changes      Changes   // zero without capture
 	MissingFiles []string  // of the newest backup
+	MissingKeys  []string  // of Kubernetes, in its files
 
 	Readiness *readiness.Result // the last one, or nil
 }
@@ -104,6 +106,10 @@ func (s Stored) Judge(name string, now time.Time, o Objectives) []Finding {
 	if len(s.MissingFiles) > 0 {
 		j.offer(problem.Warning, Files, "", "the newest backup lacks "+safetext.Line(strings.Join(s.MissingFiles, ", ")),
 			advice.Run("show", name, "latest").Noting("shows why"))
+	}
+	if len(s.MissingKeys) > 0 {
+		j.offer(problem.Warning, Files, "keys", kubeadm.DescribeMissingKeys("the newest backup", s.MissingKeys),
+			advice.Run("backup", name).After(kubeadm.AddKeysStep))
 	}
 	j.verification()
 	j.drills()
