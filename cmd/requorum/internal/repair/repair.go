@@ -80,6 +80,7 @@ type repairRun struct {
 	steps    []repairStep
 	shown    []string // the causes that were printed
 	starting []string // the members whose starts have no result yet
+	emptied  string   // see findEmptied
 }
 
 func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
@@ -114,6 +115,7 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 	if err != nil && !errors.Is(err, cli.ErrReported) {
 		return err
 	}
+	r.emptied = r.findEmptied(ctx)
 	return r.finish(result, err)
 }
 

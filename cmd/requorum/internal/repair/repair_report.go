@@ -30,6 +30,8 @@ type repaired struct {
 	// Uncompared is why it is unknown whether etcd has all of its data.
 	Uncompared []string `json:"uncompared"`
 	Seconds    float64  `json:"seconds"`
+
+	mayBeEmptied bool // etcd is healthy, but its keys suggest an empty start
 }
 
 // A repairStep is a remedy that was applied, or planned.
@@ -123,6 +125,10 @@ func (r *repairRun) finish(result repair.Result, failed error) error {
 	}
 	report.Uncompared = append([]string{}, result.Uncompared...)
 	report.OK = result.Verdict() == diagnosis.Healthy && len(r.checked.Critical()) == 0
+	if report.OK && r.emptied != "" {
+		report.OK, report.mayBeEmptied = false, true
+		report.Uncompared = append(report.Uncompared, r.emptied)
+	}
 	if failed == nil { // else the command has printed how to continue
 		r.showLeft(report)
 		outcome, code := r.judge(result, report)
@@ -192,7 +198,7 @@ func (r *repairRun) showLeft(report repaired) {
 	for _, why := range report.Uncompared {
 		r.say("Not compared: %s.", safetext.Line(why))
 	}
-	if r.isUncompared(report) {
+	if r.isUncompared(report) || report.mayBeEmptied {
 		r.say("If data is missing, and requorum or its Helm chart has taken backups, run this and repeat the repair:\n" +
 			"  requorum config recover CLUSTER --store URL --identity-file requorum.key")
 	}
@@ -264,6 +270,8 @@ func (r *repairRun) judge(result repair.Result, report repaired) (outcome string
 	})
 	missing := strings.Join(findMissing(result.Diagnosis, r.checked.Facts), " and ")
 	switch {
+	case report.mayBeEmptied:
+		return "serves, but it may have lost its data", cli.ExitPartly
 	case r.isUncompared(report):
 		return "serves, but without its backups it is unknown whether it has all its data", cli.ExitOK
 	case report.OK && len(r.steps) == 0:

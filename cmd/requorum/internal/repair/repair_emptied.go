@@ -1,0 +1,35 @@
+package repair
+
+import (
+	"context"
+
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/monitor/health"
+)
+
+// findEmptied returns why the etcd of Kubernetes may have started empty, or "". With a configuration, the backups show
+// that instead.
+func (r *repairRun) findEmptied(ctx context.Context) string {
+	if r.discovered == nil || r.checked.Serving != health.ServingYes {
+		return ""
+	}
+
+	const unread = "the keys could not be read: "
+	client, err := r.Dial()
+	if err != nil {
+		return unread + err.Error()
+	}
+	defer client.Close()
+
+	exists := func(prefix string) (bool, error) { return client.HasPrefix(ctx, prefix) }
+	for _, prefix := range r.Cluster.KubernetesPrefixes() {
+		isEmptied, err := kubeadm.LooksEmptied(prefix, exists)
+		if err != nil {
+			return unread + err.Error()
+		}
+		if isEmptied {
+			return "Kubernetes has no DaemonSet, and no Deployment in kube-system, as after an empty start of etcd"
+		}
+	}
+	return ""
+}
