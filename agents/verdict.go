@@ -32,8 +32,8 @@ type Verdict struct {
 	Unfinished string `json:"unfinished,omitempty"`
 	// Offer has the flags with which the next call can complete the work, if waiting cannot. Otherwise it is nil.
 	Offer *advice.Offer `json:"choices,omitempty"`
-	// Next is what the operator should do if the verdict is not OK, with a command to paste. It is "" if the checks are
-	// enough.
+	// Next is what the operator should do, also after a verdict that is OK, with a command to paste. It is "" if the
+	// checks are enough.
 	Next string `json:"next,omitempty"`
 	// WritableSeconds is the time from healthy etcd until the programs' primary was first seen to accept writes. It is
 	// nil if that is unknown, or if the programs have no such primary.

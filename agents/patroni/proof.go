@@ -297,7 +297,7 @@ func (p *proof) verdict() (v agents.Verdict) {
 	}
 	defer func() {
 		v.OK = v.OK && v.Unfinished == ""
-		v.Next = p.next(v)
+		v.Next = p.addSlotsStep(p.next(v))
 	}()
 	switch p.reached {
 	case reconnected:
@@ -324,6 +324,19 @@ func (p *proof) verdict() (v agents.Verdict) {
 		v.Checks = append(v.Checks, c)
 	}
 	return v
+}
+
+// addSlotsStep returns the next steps, followed by the removal of an ignore_slots that a restore leaves.
+func (p *proof) addSlotsStep(next string) string {
+	isRestore := p.done.Revision != 0
+	if !isRestore || p.now == nil || !p.now.scope.keepsAllSlots() {
+		return next
+	}
+
+	if next != "" {
+		next += ". Later: "
+	}
+	return next + "unused replication slots are kept, and can fill the disk: " + p.now.scope.adviseSlots()
 }
 
 // addStoredLoss adds a loss that the stored positions show to a verdict that is not compared with the gate's answers.

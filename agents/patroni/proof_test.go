@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/agents/agentstest"
@@ -504,5 +507,19 @@ func TestProofOfIdleScopeEnds(t *testing.T) {
 	proof := l.verify(baselineOf(t, nil, baseline{}), l.restored())
 	if r := <-proof.result; r.err != nil || !r.OK || r.Verdict.Verdict != agents.Reconnected {
 		t.Errorf("%+v, %v", r.Verdict, r.err)
+	}
+}
+
+func TestRestoreNamesIgnoredSlots(t *testing.T) {
+	for config, want := range map[string]bool{`{"ttl":30}`: false, string(protectSlots([]byte(`{"ttl":30}`))): true} {
+		const dir = "/service/main/"
+		keys := []*mvccpb.KeyValue{{Key: []byte(dir + "config"), Value: []byte(config)}}
+		p := &proof{Scope: &Scope{dir: dir}, done: agents.Restored{Revision: 1}, release: &release{}, reached: converged,
+			now: &sample{scope: readScope(dir, slices.Values(keys))}}
+
+		v := p.verdict()
+		if !v.OK || strings.Contains(v.Next, "--set ignore_slots=null") != want {
+			t.Errorf("%s: %+v", config, v)
+		}
 	}
 }

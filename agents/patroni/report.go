@@ -45,14 +45,24 @@ func (a *Scope) Report(keys func(prefix string) iter.Seq[*mvccpb.KeyValue]) agen
 	}
 	report := agents.Report{Leader: leader, Problem: strings.Join(problems, ", "), Held: s.isHeld(),
 		Leaderless: leader == "" && !s.config.isPaused() && s.systemID() != "", Paused: s.config.isPaused() && !s.isHeld()}
-	if config := s.value("config"); s.config != nil && !s.isHeld() && protectsSlots(config) {
+	if s.keepsAllSlots() {
 		report.Leftover = "ignore_slots covers all replication slots, as a restore sets it. So Patroni drops none, " +
 			"and an unused slot fills the disk"
-		report.Remedy = "make sure that `patronictl show-config " + ctlWord(s.dir) + "` names every slot that " +
-			"you need, then `patronictl edit-config " + ctlWord(s.dir) + " --set " +
-			safetext.Command("ignore_slots="+ownIgnoredSlots(config)) + "`"
+		report.Remedy = s.adviseSlots()
 	}
 	return report
+}
+
+// keepsAllSlots reports whether the ignore_slots of a restore has outlasted its hold.
+func (s *scope) keepsAllSlots() bool {
+	return s.config != nil && !s.isHeld() && protectsSlots(s.value("config"))
+}
+
+// adviseSlots returns how a person removes the ignore_slots of a restore.
+func (s *scope) adviseSlots() string {
+	return "make sure that `patronictl show-config " + ctlWord(s.dir) + "` names every slot that " +
+		"you need, then `patronictl edit-config " + ctlWord(s.dir) + " --set " +
+		safetext.Command("ignore_slots="+ownIgnoredSlots(s.value("config"))) + "`"
 }
 
 // ownIgnoredSlots returns ignore_slots as JSON, without what protectSlots adds. It is null if nothing else remains.

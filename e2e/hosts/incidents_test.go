@@ -142,6 +142,9 @@ func (i incident) play(t *testing.T) string {
 	if r.Exits(t, i.code); !says(r, i.cause) || i.unconfigured && !says(r, "requorum init") {
 		t.Errorf("repair must name %q, and init if there is no configuration: %s", i.cause, r)
 	}
+	if strings.Contains(r.Stdout+r.Stderr, "ignore_slots=") { // one more step is left to the person
+		i.lines, i.alert.Left = cmp.Or(i.lines, 25)+4, append(slices.Clip(i.alert.Left), "agents")
+	}
 	i.checkWords(t, r)
 	if i.finish != nil {
 		i.finish(s)
@@ -173,7 +176,8 @@ var (
 	// waits matches the lines that only show what is waited for. Their number depends on the machine.
 	waits = regexp.MustCompile(`(?m)^(Asking|  waiting for) .*\n(    \S.*\n)*`)
 	// jargon matches the words of our own that need -v.
-	jargon = regexp.MustCompile(`\b(line|baseline|anew|went back|agents?|verdict|ghosts?|survivor|witness|ignore_slots)\b`)
+	jargon = regexp.MustCompile(
+		`\b(line|baseline|anew|went back|agents?|verdict|ghosts?|survivor|witness)\b|ignore_slots[^=]`)
 )
 
 // checkWords checks that the output of repair is short and plain, as it appears on a terminal.

@@ -122,7 +122,8 @@ func TestUnknownPrimaryKeepsItsSlots(t *testing.T) {
 	l.demoted("c")
 	l.startWithoutEtcd("a")
 	l.startWithoutEtcd("b")
-	if r := l.restore(agents.NoLoss); !strings.Contains(fmt.Sprint(r), "sets ignore_slots") {
+	if r := l.restore(agents.NoLoss); !strings.Contains(fmt.Sprint(r), "sets ignore_slots") ||
+		!strings.Contains(fmt.Sprint(r), "--set ignore_slots=null") {
 		t.Errorf("no note on the settings: %+v", r)
 	}
 	l.keepsSlot("c")

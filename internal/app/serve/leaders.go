@@ -19,13 +19,15 @@ import (
 const leaderlessAfter = 2 * time.Minute
 
 // leaderWatcher adds a problem to the observations of a cluster if agents in it have lost their leader, or cannot elect
-// one because a restore holds them.
+// one because a restore holds them, or have a harmful setting that a restore has left.
 type leaderWatcher struct {
 	daemon.Watcher
 	release func(context.Context) advice.Choice // returns the command that ends a hold
 	now     func() time.Time
 	states  map[string]*leaderState // by the name of the agent
 	kinds   map[string]string       // of the agents, by their names
+
+	leftovers leftoverWatch
 }
 
 // leaderState is what is known about the leader of one agent.
@@ -69,7 +71,10 @@ func (l *leaderWatcher) Observe(ctx context.Context) (daemon.Observation, error)
 	if p, found := l.problem(ctx); found {
 		o.Problems = addProblem(o.Problems, p)
 	}
-	decided, undecided := o.Agents != nil && len(l.states) == 0, o.Undecided
+	for _, p := range l.leftovers.update(o.Agents, l.now()) {
+		o.Problems = addProblem(o.Problems, p)
+	}
+	decided, undecided := o.Agents != nil && len(l.states)+len(l.leftovers.found) == 0, o.Undecided
 	o.Undecided = func(name string) bool {
 		return name == health.Agents && !decided || undecided != nil && undecided(name)
 	}

@@ -300,7 +300,7 @@ func (w *watcher) reportAgents(ctx context.Context, o health.Observation) []daem
 // agentState describes an agent of the running cluster.
 func agentState(r agents.Report) daemon.AgentState {
 	return daemon.AgentState{Name: r.Name, Leader: r.Leader, Problem: r.Problem, Live: true,
-		Leaderless: r.Leaderless, Held: r.Held}
+		Leaderless: r.Leaderless, Held: r.Held, Leftover: r.Leftover, Remedy: r.Remedy}
 }
 
 // quorums translates what is known about a quorum for the page.

@@ -241,6 +241,8 @@ type AgentState struct {
 
 	Leaderless bool // it needs a leader and has none
 	Held       bool // a restore keeps it from electing one
+
+	Leftover, Remedy string // a setting that a restore has left for a person to remove, and how; or ""
 }
 
 // LastDrill is a drill that proved a restore, and what it measured.

@@ -132,7 +132,7 @@ func (w reportWriter) agents() {
 	if len(shown) > cli.FewVerdicts {
 		fine := map[string]int{}
 		shown = slices.DeleteFunc(slices.Clone(shown), func(v agents.Verdict) bool {
-			if !v.OK || slices.ContainsFunc(v.Checks, func(c agents.Check) bool { return !c.OK }) {
+			if !v.OK || v.Next != "" || slices.ContainsFunc(v.Checks, func(c agents.Check) bool { return !c.OK }) {
 				return false
 			}
 			fine[v.Verdict]++
