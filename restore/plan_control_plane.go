@@ -50,6 +50,7 @@ func (pl *planner) compareControlPlane(ctx context.Context, plan *Plan, g *groun
 	if pl.Elsewhere != nil { // another cluster has its own identity, and these files are not written to its hosts
 		c.OtherCA, c.OtherServiceAccountKey, c.Stored = true, true, nil
 	}
+	pl.fleet.addKeysOfStopped(ctx, c.Hosts, c.Stored)
 	c.Command = pl.filesCommand(pl.refForFiles(g.src.Source, nearest))
 	c.Fitting = func() string {
 		const most = 200 // backups whose files are fetched
@@ -87,8 +88,8 @@ func (fl *fleet) inspectControlPlanes(ctx context.Context, plan *Plan, o *observ
 	hosts := map[string]kubeadm.Host{}
 	for _, m := range machines {
 		h := states[m.Name].ControlPlane
-		usesCluster := h != nil && h.Server.Uses(clientURLs(fl.Members), []string{m.ClientURL})
-		if !areListed && !m.ServiceProperties().HasControlPlane && !usesCluster {
+		mayUseCluster := h != nil && (h.LacksManifest || h.Server.Uses(clientURLs(fl.Members), []string{m.ClientURL}))
+		if !areListed && !m.ServiceProperties().HasControlPlane && !mayUseCluster {
 			continue
 		}
 		if h != nil {
@@ -100,6 +101,9 @@ func (fl *fleet) inspectControlPlanes(ctx context.Context, plan *Plan, o *observ
 			c.Detail = "its certificates and keys of Kubernetes are not compared: " + errs[m.Name].Error()
 		case h == nil && areListed:
 			c.Detail = "no API server is installed there, so no certificates and keys are compared"
+		case h != nil && h.LacksManifest:
+			c.Detail = "its API server is installed, but has no manifest in " + kubeadm.Manifests + ", so certificates " +
+				"and keys are compared only at their usual paths"
 		case h == nil || h.CA == nil || h.ServiceAccount == nil || h.Encryption == nil:
 			c.Detail = "not all certificates and keys of an API server can be read there, so they are not compared; " +
 				"restore-files writes those that are missing"
@@ -109,6 +113,45 @@ func (fl *fleet) inspectControlPlanes(ctx context.Context, plan *Plan, o *observ
 		plan.Checks = append(plan.Checks, c)
 	}
 	return hosts
+}
+
+// addKeysOfStopped adds the encryption keys to the hosts on which no manifest names them. It reads the paths at which a
+// backup has keys.
+func (fl *fleet) addKeysOfStopped(ctx context.Context, hosts map[string]kubeadm.Host, stored files.Set) {
+	ctx, cancel := patience.Limit(ctx, controlPlaneTimeout, context.DeadlineExceeded)
+	defer cancel()
+
+	machines := fl.APIServers
+	if len(machines) == 0 {
+		machines = fl.Members
+	}
+	for _, m := range machines {
+		h := hosts[m.Name]
+		if h.LacksManifest {
+			h.Encryption = readKeyFiles(ctx, m, stored)
+			hosts[m.Name] = h
+		}
+	}
+}
+
+// readKeyFiles returns a machine's versions of the stored encryption configurations, or nil if they are unknown.
+func readKeyFiles(ctx context.Context, m Placed, stored files.Set) files.Set {
+	found := files.Set{}
+	for path, data := range stored {
+		if len(files.Set{path: data}.Keys()) == 0 {
+			continue
+		}
+		s, err := m.On.Inspect(ctx, InspectRequest{Member: m.Member, File: path})
+		if err != nil || s.File == nil {
+			return nil
+		}
+		found[path] = s.File.Data
+	}
+
+	if len(found) == 0 {
+		return nil
+	}
+	return found
 }
 
 const (

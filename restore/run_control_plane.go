@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
@@ -18,6 +19,8 @@ func (x *execution) skipUninstalled(ctx context.Context) (awaited []agents.Confi
 		return all, nil
 	}
 	states, _ := inspectControlPlaneOn(ctx, except(x.APIServers, x.without))
+	x.announceStopped(states)
+
 	var machines []string
 	for _, m := range x.APIServers {
 		if s, hasAnswered := states[m.Name]; !hasAnswered || s.ControlPlane != nil {
@@ -42,4 +45,20 @@ func (x *execution) skipUninstalled(ctx context.Context) (awaited []agents.Confi
 				safetext.Command("check", x.Cluster)})
 	}
 	return awaited, skipped
+}
+
+// announceStopped names the API servers that a person must start, because the run has not stopped them.
+func (x *execution) announceStopped(states map[string]State) {
+	var stopped []string
+	for _, m := range x.APIServers {
+		h := states[m.Name].ControlPlane
+		if h != nil && h.LacksManifest {
+			stopped = append(stopped, m.Name)
+		}
+	}
+
+	if len(stopped) > 0 {
+		x.Progress.Say("Start the API server on %s now: put its manifests back into %s", strings.Join(stopped, ", "),
+			kubeadm.Manifests)
+	}
 }

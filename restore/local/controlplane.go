@@ -16,8 +16,15 @@ func manifestDir(s restore.Service) string {
 	return filepath.Dir(s.StaticPod)
 }
 
-// inspectControlPlane returns what the static pods on the member's machine are configured with, also while a run holds
-// their manifests. It returns nil if there is no API server.
-func (p *memberDirs) inspectControlPlane() *kubeadm.Host {
-	return staticpod.ReadControlPlane(manifestDir(p.member.Service), p.state)
+// inspectControlPlane returns what the control plane on the machine of a service is configured with, or nil if no API
+// server is installed. held are the directories in which a run keeps manifests.
+func inspectControlPlane(s restore.Service, held ...string) *kubeadm.Host {
+	dir := manifestDir(s)
+	h := staticpod.ReadControlPlane(append([]string{dir}, held...)...)
+
+	// Beside a stacked etcd, restore-files and kubeadm write lost manifests again, and a restore always waits.
+	if h != nil || s.StaticPod != "" {
+		return h
+	}
+	return staticpod.ReadStoppedControlPlane(dir)
 }

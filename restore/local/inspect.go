@@ -17,7 +17,6 @@ import (
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/hosts/launch"
 	"github.com/requorum/requorum/internal/hosts/procs"
-	"github.com/requorum/requorum/internal/hosts/staticpod"
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/mounts"
@@ -31,7 +30,7 @@ func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore
 		return restore.State{File: &f}, err
 	}
 	if req.ControlPlane && req.Member.DataDir == "" {
-		return restore.State{ControlPlane: staticpod.ReadControlPlane(manifestDir(req.Member.Service))}, nil
+		return restore.State{ControlPlane: inspectControlPlane(req.Member.Service)}, nil
 	}
 	p, err := h.openDirs(req.Member, req.Run)
 	if err == nil {
@@ -41,7 +40,7 @@ func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore
 		return restore.State{}, err
 	}
 	if req.ControlPlane {
-		return restore.State{ControlPlane: p.inspectControlPlane()}, nil
+		return restore.State{ControlPlane: inspectControlPlane(p.member.Service, p.state)}, nil
 	}
 	if req.Turn {
 		return restore.State{Turn: p.inspectTurn(ctx)}, nil

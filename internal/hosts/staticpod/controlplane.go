@@ -65,6 +65,9 @@ func ReadControlPlane(dirs ...string) *kubeadm.Host {
 		ServiceAccount: server.readFiles("service-account-key-file"), Shared: server.sharedFiles(),
 		EncryptionFiles: server.hostPaths(encryptionFlag), Server: server.describeAPIServer(),
 		IsStacked: findComponent("etcd", dirs...) != nil}
+	if h.CA != nil && len(h.CA) == 0 { // no controller manager names it; kubeadm uses one CA for both flags
+		h.CA = server.readFiles("client-ca-file")
+	}
 	if h.Server.Etcd.Servers != nil { // otherwise a script has the flags
 		h.Encryption = server.readFiles(encryptionFlag)
 	}
@@ -74,6 +77,32 @@ func ReadControlPlane(dirs ...string) *kubeadm.Host {
 		}
 	}
 	return h
+}
+
+// ReadStoppedControlPlane returns the control plane that is installed beside a directory without its manifests, or nil.
+// It goes by files that kubeadm makes for each machine: kubeadm reset removes them, and backups do not have them.
+func ReadStoppedControlPlane(manifests string) *kubeadm.Host {
+	read := func(names ...string) (set files.Set) {
+		for _, name := range names {
+			path := filepath.Join(filepath.Dir(manifests), name)
+			data, err := files.Read(path)
+			if err != nil {
+				continue
+			}
+			if set == nil {
+				set = files.Set{}
+			}
+			set[path] = data
+		}
+		return set
+	}
+
+	// Kubespray has ssl in the place of pki.
+	if read("controller-manager.conf", "pki/apiserver.crt", "ssl/apiserver.crt") == nil {
+		return nil
+	}
+	return &kubeadm.Host{LacksManifest: true, CA: read("pki/ca.crt", "ssl/ca.crt"),
+		ServiceAccount: read("pki/sa.pub", "ssl/sa.pub")}
 }
 
 // FindAPIServer returns the API server whose manifest is in a directory, or nil.

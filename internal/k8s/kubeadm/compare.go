@@ -28,6 +28,9 @@ type Host struct {
 
 	Server    APIServer `json:"server"`
 	IsStacked bool      `json:"stacked,omitempty"` // etcd is one of the static pods
+
+	// LacksManifest means that an API server is installed, but is no static pod now. Its flags are unknown.
+	LacksManifest bool `json:"lacks_manifest,omitempty"`
 }
 
 // Answers are the flags that allow hosts which do not fit.

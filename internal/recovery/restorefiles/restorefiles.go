@@ -88,7 +88,7 @@ func (r Request) Plan(ctx context.Context) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.StartOver, err = r.mindOtherCA(machines, listed); err != nil {
+	if p.StartOver, err = r.mindOtherCA(ctx, machines, listed); err != nil {
 		return nil, err
 	}
 	for _, m := range machines {
@@ -123,11 +123,16 @@ func (r Request) inspectMachines(ctx context.Context) (machines []machine, _ err
 
 // mindOtherCA finds control planes whose CA the files would replace. It returns the steps by which these start over,
 // and a refusal unless the request allows the replacement.
-func (r Request) mindOtherCA(machines []machine, listed files.Set) (steps string, _ error) {
+func (r Request) mindOtherCA(ctx context.Context, machines []machine, listed files.Set) (steps string, _ error) {
 	var names []string
 	for _, m := range machines {
-		if m.controlPlane != nil && kubeadm.HaveOtherKeys(m.controlPlane.CA, listed) {
-			names, steps = append(names, m.Name), m.controlPlane.StartOver(r.Command, r.Restore)
+		chosen := r.chooseFor(m, machines, listed)
+		h, err := r.readCA(ctx, m, chosen)
+		if err != nil {
+			return "", err
+		}
+		if kubeadm.HaveOtherKeys(h.CA, chosen) {
+			names, steps = append(names, m.Name), h.StartOver(r.Command, r.Restore)
 		}
 	}
 	if len(names) == 0 || r.OtherCA {

@@ -108,3 +108,25 @@ func TestFilesAfterANewInstallation(t *testing.T) {
 		t.Errorf("the machines that wait for their installer are %q", p.Uninstalled)
 	}
 }
+
+// The CA of an API server is also protected if no manifest names it.
+func TestOtherCAWithoutManifest(t *testing.T) {
+	const path = "/etc/kubernetes/pki/ca.crt"
+	old, fresh := newInstallation(t)[kubernetesCA], newInstallation(t)[kubernetesCA]
+	for name, c := range map[string]struct {
+		has       files.Set
+		isRefused bool
+	}{
+		"a new machine":             {},
+		"the same CA":               {files.Set{path: old}, false},
+		"another CA":                {files.Set{path: fresh}, true},
+		"the manifest names a link": {files.Set{path: fresh, kubernetesCA: fresh}, true},
+	} {
+		r := Request{Paths: []string{path}, Stored: files.Set{path: old},
+			Members: []restore.Placed{{On: installedHost{files: c.has}}}}
+		_, err := r.Plan(t.Context())
+		if (err != nil) != c.isRefused {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
