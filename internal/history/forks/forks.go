@@ -164,10 +164,10 @@ func (f Facts) judgeOtherID(d lineage.Disk) Verdict {
 	return SkippedOtherCluster
 }
 
-// judgeLarge judges a disk that is not fetched because of its size. It is clear if the source is a backup, or if it
+// judgeLarge judges a disk that is not fetched because of its size. It is clear if a backup stands for it, or if it
 // stopped together with a better disk and the best disk has its last write.
 func (f Facts) judgeLarge(ctx context.Context, d lineage.Disk, better []lineage.Disk, read Reader) Verdict {
-	if f.Source.IsBackup {
+	if f.Source.IsBackup && f.isBackedUp(d) {
 		return Clear
 	}
 
@@ -177,6 +177,13 @@ func (f Facts) judgeLarge(ctx context.Context, d lineage.Disk, better []lineage.
 	}
 
 	return SkippedLarge
+}
+
+// isBackedUp reports whether the source was taken from the member of a disk, or at the term, raft index and revision
+// where the disk ends. Any other disk may have stopped before the others went back and passed it.
+func (f Facts) isBackedUp(d lineage.Disk) bool {
+	endsAtSource := d.Log.Term == f.Source.Term && databaseOf(d) == f.Source.Position
+	return d.Name == f.Source.Origin || endsAtSource
 }
 
 // judgeContents judges a disk that was compared with the source.

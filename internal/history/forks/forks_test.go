@@ -62,6 +62,8 @@ func longLog(w *world)   { w.logEntries = 4 }
 func newLeader(w *world) { w.Source.Term++ }
 func serves(w *world)    { w.Serves = true }
 func captured(w *world)  { w.Source.HasCaptured = true }
+func origin(w *world)    { w.Source.Origin = w.last().Name }
+func caughtUp(w *world)  { w.Source.Position = databaseOf(*w.last()) }
 func restored(w *world)  { w.Restored = new(int64(10)) }
 
 // fromBackup replaces the disk of m1 by its backup.
@@ -105,7 +107,10 @@ func TestFind(t *testing.T) {
 		{"equal hashes save a fetch", events{third, sameHash}, Clear, "", 1},
 
 		{"large", events{differs, large}, SkippedLarge, "m2", 0},
-		{"large, beside a backup", events{differs, large, fromBackup}, Clear, "", 0},
+		{"large, beside a backup", events{differs, large, fromBackup}, SkippedLarge, "m2", 0},
+		{"large, beside its own backup", events{large, fromBackup, origin}, Clear, "", 0},
+		{"large, at the end of a backup", events{large, fromBackup, caughtUp}, Clear, "", 0},
+		{"large, at that end in another term", events{large, fromBackup, caughtUp, newLeader}, SkippedLarge, "m2", 0},
 		{"large, stopped together", events{large, together}, Clear, "", 0},
 		{"large, with a write of its own", events{large, together, ownWrite}, SkippedLarge, "m2", 0},
 		{"large, written later", events{differs, large, later}, Forked, "m2", 1},
