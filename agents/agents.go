@@ -130,6 +130,8 @@ type Options struct {
 	// Undoes reports, for [Seeder.Seed], that there are signs of later changes than those of Source. Latest reports that
 	// the disks prove that there are none.
 	Undoes, Latest bool
+	// ReplacedIsOutdated reports that Replaced may lack earlier changes, such as after a start on old or empty disks.
+	ReplacedIsOutdated bool
 	// Seeded are the keys that the kinds have found with [Seeder.Seed]. They are newer than those of the backup.
 	Seeded map[string][]byte
 	// Elsewhere reports that the restore builds a cluster on other members, which no program uses yet.

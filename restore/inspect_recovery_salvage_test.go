@@ -5,7 +5,9 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -45,5 +47,49 @@ func TestSalvagedDiskBeatsASoundOne(t *testing.T) {
 	report := b.run()
 	if report.Source.ID != damaged.Name || report.Source.Revision != revision {
 		t.Errorf("the source is %+v, want %s at revision %d", report.Source, damaged.Name, revision)
+	}
+}
+
+// Every etcd ends on its database, and no row confirms a log.
+func TestOnlyTheBestLogIsAskedAbout(t *testing.T) {
+	need.Tier(t, need.Nightly)
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{})
+	b.fill(10)
+	taken := b.backup()
+	revision := etcdtest.Put(t, b.Client(t), "/late", "acknowledged")
+	killAll(t, b.Members())
+	for _, m := range b.Members() {
+		if err := os.WriteFile(filepath.Join(m.DataDir, "member/snap/db"), make([]byte, 1<<16), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	planFrom := func(source string) (restore.Plan, error) {
+		o, err := b.options(func(string) {}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		o.From = source
+		for i, m := range o.Members {
+			o.Members[i].On = crashLoop{m.On}
+		}
+
+		r, err := restore.New(o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r.Plan(t.Context())
+	}
+
+	best := "survivor:" + freshest(t, b.Members()).Name
+	_, err := planFrom("")
+	refusals, _ := agents.SplitRefusals(err)
+	if len(refusals) != 1 || refusals[0].Flag != "--from "+best+" or --at "+taken.ID {
+		t.Fatalf("want one refusal that offers %s first: %v", best, err)
+	}
+
+	plan, err := planFrom(best)
+	if err != nil || plan.Source.Revision != revision {
+		t.Errorf("the source is %+v, want revision %d: %v", plan.Source, revision, err)
 	}
 }

@@ -111,12 +111,7 @@ func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind s
 	if s.Log.Damage != "" {
 		src.addNote("its log is damaged (" + s.Log.Damage + "), and what came after is lost")
 	}
-	var others []advice.Choice
 	for _, other := range all {
-		if other.Name != s.Name && kind == "survivor" && !other.IsDamaged() && !other.IsProvenBlank() {
-			others = append(others, advice.Repeat(decide.SurvivorFlag(other.Name)).
-				Keeping("all that is on the disk of "+other.Name).Losing("what only "+s.Name+" has"))
-		}
 		src.serverVersion = cmp.Or(src.serverVersion, other.Log.Version)
 		c := dr.candidateOf(other, kind)
 		switch order := other.Log.Compare(s.Log); {
@@ -147,7 +142,7 @@ func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind s
 			}
 		}
 		if err != nil && kind == "survivor" {
-			return dr.offerOtherSources(ctx, err, slices.Concat(further, others))
+			return dr.offerOtherSources(ctx, err, slices.Concat(further, offerOtherDisks(s, all)))
 		}
 		if err != nil {
 			return err
@@ -160,6 +155,25 @@ func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind s
 		return nil
 	}
 	return src
+}
+
+// offerOtherDisks returns the choices of the ranked disks that can replace a survivor which has failed. Of the raft
+// logs that give an unconfirmed database, only the best one is offered.
+func offerOtherDisks(failed lineage.Disk, all []lineage.Disk) (choices []advice.Choice) {
+	hasLog := failed.Unproven
+	for _, d := range lineage.WithoutBlank(all) {
+		choice := advice.Repeat(decide.SurvivorFlag(d.Name)).
+			Keeping("all that is on the disk of " + d.Name).Losing("what only " + failed.Name + " has")
+
+		switch {
+		case d.Name == failed.Name:
+		case !d.IsDamaged():
+			choices = append(choices, choice)
+		case d.Unproven && !hasLog: // it has more than every sound disk
+			choices, hasLog = slices.Insert(choices, 0, choice.OnlyIf(decide.SalvageCondition)), true
+		}
+	}
+	return choices
 }
 
 // offerOtherSources adds to the error of a survivor the choices of disks, and that of a backup unless there is none.

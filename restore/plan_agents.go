@@ -43,6 +43,7 @@ func (ro *roster) planAgents(ctx context.Context, plan *Plan, p *preparedFile) (
 	if e := plan.Effect; e != nil {
 		all.Undoes = !e.IsClean()
 		all.Latest = len(plan.Disks) > 0 && plan.isComplete()
+		all.ReplacedIsOutdated = plan.lacksWitness()
 	}
 	if plan.Gate[held[0].Name].Served {
 		if c, err := ro.Connect(clientURLs(ro.targets())); err == nil { // else it is unknown

@@ -66,6 +66,7 @@ func (c comparison) gatherFacts(ctx context.Context, plan *Plan, db *state.Datab
 		found.Failure = err.Error()
 	} else {
 		found.Unleased, found.AuthHash = known.report.Keys-known.report.Index.Leased(), known.report.AuthHash
+		found.WentBack = c.hasGoneBack(ctx, known, db.State.Revision)
 	}
 	compared := max(db.State.Revision, known.Revision)
 	found.Later = cmp.Or(c.findLaterChanges(compared), c.findLater(ctx, compared, known.report))
@@ -76,6 +77,12 @@ func (c comparison) gatherFacts(ctx context.Context, plan *Plan, db *state.Datab
 	}
 	found.Unread = len(c.o.unreadable)
 	return found
+}
+
+// hasGoneBack returns [decide.Comparison].WentBack. installed is the revision of the source.
+func (c comparison) hasGoneBack(ctx context.Context, known knownState, installed int64) bool {
+	isBehindSource := known.Revision < installed && c.facts.Source.Foreign == ""
+	return isBehindSource || c.disks.fleet.compareHistory(ctx, c.o).WentBack != ""
 }
 
 // findStoredDoubts returns why the stores may have more than a source that is a backup.
@@ -151,6 +158,7 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 	if err != nil {
 		return knownState{}, err
 	}
+	disks = lineage.WithoutBlank(disks)
 	if c.src.Kind == "survivor" {
 		disks = c.history.replacedLast(disks, c.src.from, c.own.Revision)
 	} else {

@@ -22,3 +22,13 @@ func TestFailedComparisonProvesNothing(t *testing.T) {
 		t.Error("the source counts as complete")
 	}
 }
+
+func TestRevertedDisksProveNothing(t *testing.T) {
+	for revision, want := range map[int64]bool{1: false, 20: false, 50: true} {
+		p := Plan{Source: Source{Kind: "store", Revision: 50}, Effect: &effect.Finding{},
+			Disks: map[string]RaftLog{"m1": {DBRevision: revision}}}
+		if got := p.isComplete(); got != want {
+			t.Errorf("beside a disk at revision %d, the source counts as complete: %t", revision, got)
+		}
+	}
+}

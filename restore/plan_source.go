@@ -182,7 +182,7 @@ func (sf *sourceFinder) chooseFreshest(ctx context.Context, g *groundwork) (*dat
 		return src, nil
 	}
 	if storedErr != nil {
-		return nil, storedErr
+		return nil, explainBlankDisks(storedErr, all)
 	}
 	for _, d := range all {
 		c := sf.disks.candidateOf(d, "survivor")
@@ -194,6 +194,19 @@ func (sf *sourceFinder) chooseFreshest(ctx context.Context, g *groundwork) (*dat
 	stored.addNote(describeUnreadable(unreadable))
 	stored.addNote(unsalvaged)
 	return stored, nil
+}
+
+// explainBlankDisks adds to the error of the stores why the disks are no source either.
+func explainBlankDisks(err error, disks []lineage.Disk) error {
+	if len(disks) == 0 || !errors.Is(err, ErrNothingToRestore) {
+		return err
+	}
+
+	var names []string
+	for _, d := range disks {
+		names = append(names, d.Name)
+	}
+	return fmt.Errorf("%w\n  etcd was started empty on %s, and has no key there", err, strings.Join(names, ", "))
 }
 
 // addRival adds the newest backup to a survivor that is preferred to it. stored is nil if no backup could be chosen,

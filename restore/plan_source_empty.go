@@ -67,9 +67,11 @@ func (ga *gatherer) findRemains(ctx context.Context, history *storedHistory) (*d
 	for _, m := range ga.Members {
 		s := states[m.Name]
 		one := decide.MemberRemains{Name: m.Name, KeptBy: s.Kept}
-		if errs[m.Name] != nil {
+		switch {
+		case errs[m.Name] != nil:
 			one.Error = errs[m.Name].Error()
-		} else if s.Exists || s.Log != nil {
+		case s.Log != nil && s.Log.disk().IsProvenBlank():
+		case s.Exists || s.Log != nil:
 			one.DataDir = s.DataDir
 		}
 		left.Members = append(left.Members, one)

@@ -80,6 +80,8 @@ func TestEmpty(t *testing.T) {
 
 	refused("member etcd1 has data", "restore dcs --from survivor:etcd1", seeds)
 	b.Wipe(t)
+	b.Start(t) // the blank data dir hinders nothing
+	b.Stop(t)
 	refused("backup "+taken.ID, "restore dcs\n", seeds)
 	r := b.restorer(nil, seeds, empty)
 	r.Repository = silentStore{r.Repository}

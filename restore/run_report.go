@@ -253,7 +253,8 @@ func (x reporter) report(failure error) Report {
 func (p *Plan) lostUntil() (until time.Time, basis string) {
 	until, basis = p.Started, "up to the start of this run, because no disk shows the last write"
 	last := p.LastServed
-	showsEnd := last.Kind == MomentServing || last.Kind == MomentLastWrite
+	showsLastWrite := last.Kind == MomentLastWrite && !p.lacksWitness()
+	showsEnd := last.Kind == MomentServing || showsLastWrite
 	if showsEnd && last.Time.After(p.Source.Time) {
 		until, basis = last.Time, last.Basis
 	}
@@ -274,9 +275,9 @@ func (p *Plan) lostUntil() (until time.Time, basis string) {
 		until, basis = p.Started, "the start of this run, and not proven: see the effect"
 	case !loss.IsNone() && until.Sub(p.Source.Time) < time.Second/10: // it would be printed as 0
 		until, basis = p.Started, "the start of this run: see the effect"
-	case loss.After.EndOfDisk && loss.IsNone():
+	case loss.After.EndOfDisk && loss.IsNone() && !p.lacksWitness():
 		until, basis = p.Source.Time, "the freshest raft log on the members' disks, restored to its last entry"
-		isRead := func(name string) bool { return !p.Disks[name].isBlank() }
+		isRead := func(name string) bool { return !p.Disks[name].disk().IsBlank() }
 		if unread := slices.DeleteFunc(append(p.memberNames(), p.Without...), isRead); len(unread) > 0 &&
 			p.Disks != nil && p.Elsewhere == "" {
 			basis += "; unless " + strings.Join(unread, ", ") + ", whose data was not read, has run as a cluster of its own"
@@ -327,11 +328,6 @@ func (x reporter) reverted() bool {
 // isAheadOf reports whether the raft log of a candidate goes further than that of the source.
 func (c Candidate) isAheadOf(s Source) bool {
 	return lineage.Log{Term: c.Term, Index: c.Index}.Compare(lineage.Log{Term: s.Term, Index: s.Index}) > 0
-}
-
-// isBlank is [lineage.Disk.IsBlank] for a disk in a plan.
-func (l RaftLog) isBlank() bool {
-	return lineage.Disk{Log: lineage.Log(l), Revision: l.DBRevision}.IsBlank()
 }
 
 // writable returns how long after etcd was healthy the last of the agents' primaries accepted writes. known is false if

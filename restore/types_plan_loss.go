@@ -16,11 +16,22 @@ func (p Plan) Loss() decide.Loss {
 		Serves: p.LastServed.Kind == MomentServing,
 		Effect: p.Effect,
 	}
-	for name, log := range p.Disks {
-		in.Disks = append(in.Disks, lineage.Disk{Name: name, Log: lineage.Log(log), Revision: log.DBRevision})
+	for _, log := range p.Disks {
+		in.Disks = append(in.Disks, log.disk())
 	}
 	return in.Loss()
 }
 
-// isComplete reports whether nothing shows that the source lacks writes, or may.
-func (p *Plan) isComplete() bool { return p.Loss().IsNone() }
+// disk returns what the reply of a host shows of its disk, without the name.
+func (l RaftLog) disk() lineage.Disk {
+	return lineage.Disk{Log: lineage.Log(l), Revision: l.DBRevision}
+}
+
+// lacksWitness reports whether the source was compared only with copies that may have missed the last writes.
+func (p *Plan) lacksWitness() bool { return p.Effect != nil && p.Effect.LostAfter > 0 }
+
+// isComplete reports whether the cluster or its disks prove that the source has every write.
+func (p *Plan) isComplete() bool {
+	loss := p.Loss()
+	return loss.Extent == decide.CountedWrites && loss.IsNone()
+}

@@ -31,6 +31,8 @@ func TestNewerSettings(t *testing.T) {
 		missing   bool   // a replica does not answer
 		latest    bool   // the source is proven to be the last state
 		sync      bool   // the source is older than the nodes, and has synchronous mode on
+		serves    bool   // etcd serves, and has the settings of the nodes
+		wentBack  bool
 		ttl       string
 		protected bool
 	}{
@@ -50,6 +52,9 @@ func TestNewerSettings(t *testing.T) {
 		{name: "a missing replica has others", remembers: told, missing: true, disks: 2, ttl: "31", protected: true},
 		{name: "a missing replica has the same", remembers: saved, missing: true, disks: 2, ttl: "32"},
 		{name: "unless etcd's last state is known", remembers: told, missing: true, latest: true, ttl: "31"},
+		{name: "or etcd serves it", remembers: told, missing: true, serves: true, ttl: "31"},
+		{name: "but not from old disks", remembers: told, missing: true, serves: true, wentBack: true, ttl: "31",
+			protected: true},
 		{name: "the nodes lack synchronous mode", remembers: told, sync: true, ttl: "31", protected: true},
 		{name: "all nodes, while the primary stops", demotes: true, disks: 2, ttl: "32"},
 		{name: "one node, while the primary stops", demotes: true, disks: 1, ttl: "32", protected: true},
@@ -100,6 +105,10 @@ func TestNewerSettings(t *testing.T) {
 			if test.live {
 				l.etcd.Put(dir+"config", `{"ttl":34}`, 0)
 				opt.Replaced = l.etcd
+			}
+			if test.serves {
+				l.etcd.Put(dir+"config", told, 0)
+				opt.Replaced, opt.ReplacedIsOutdated = l.etcd, test.wentBack
 			}
 			if test.given != "" {
 				opt.PatroniConfig = map[string][]byte{"main": []byte(test.given)}

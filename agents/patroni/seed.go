@@ -130,7 +130,8 @@ func (a *Scope) newerSettings(ctx context.Context, opt agents.Options) (seed age
 		return seed, err
 	}
 	own := a.versionInEtcd(ctx, opt)
-	opt.Latest = opt.Latest || own.node != ""
+	servesLastState := own.node != "" && !opt.ReplacedIsOutdated
+	opt.Latest = opt.Latest || servesLastState
 	versions, unread := a.withAgentsOf(known).readVersions(ctx, known, opt)
 	last, differ := newest(versions)
 	switch inEtcd, onNodes := settingsOf(own.config), settingsOf(last.config); {

@@ -94,6 +94,14 @@ func (p *memberDirs) gatherDisk(ctx context.Context, unit, wal string, req resto
 	if f.logErr == nil && req.Entry > 0 {
 		f.entrySum, f.logErr = dbfile.SumEntry(ctx, wal, req.Entry)
 	}
+
+	// An etcd that was started empty answers no client until it has a quorum. Its log is like that of a restored member,
+	// so only the database tells them apart. Without a change in the log, etcd leaves the pages of the keys alone.
+	isIdle := f.logErr == nil && f.log.Damage == "" && f.log.Change == 0
+	if judgeDB(db) == dbInUse && isIdle {
+		at, err := dbfile.ReadPosition(p.dbPath(unit))
+		f.db.isBlankInUse = err == nil && at.Revision == 1
+	}
 	return f, context.Cause(ctx)
 }
 

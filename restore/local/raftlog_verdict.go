@@ -33,6 +33,8 @@ type dbFacts struct {
 	position *dbfile.Position
 	readErr  error
 
+	isBlankInUse bool // etcd has the file open, and no key was ever written to it
+
 	scan dbScan // zero unless every page was checked
 }
 
@@ -157,6 +159,10 @@ func measureDisk(f diskFacts, v diskVerdict) *restore.RaftLog {
 		l.DBIndex, l.DBRevision = applied.Index, applied.Revision
 		l.DBAuth, l.DBAccess = applied.AuthHash, applied.AccessHash
 		l.Version = agreedVersion(applied.ClusterVersion)
+	}
+
+	if f.db.isBlankInUse {
+		l.DBRevision = 1
 	}
 
 	// Without a log, the database shows how far the member has come at least.

@@ -183,7 +183,8 @@ type Position struct {
 	AccessHash     string // see [Access.Hash]
 }
 
-// ReadPosition reads the Position of the database file of a stopped member. It checks only the pages that it reads.
+// ReadPosition reads the Position of the database file of a stopped or idle member. It checks only the pages that it
+// reads.
 func ReadPosition(path string) (Position, error) {
 	revision, err := fileRevision(path)
 	if err != nil {

@@ -138,7 +138,10 @@ func (w *World) describeMember(m *member) diagnosis.Member {
 	}
 	found.Disk = diagnosis.Disk{State: diagnosis.Read, Disk: m.disk.describe(m.name), Voters: m.disk.voters}
 	if m.runs && found.ClusterID == "" { // its database is locked, and it answers no client
-		found.Disk.Revision, found.Disk.Log.DBIndex = 0, 0
+		found.Disk.Log.DBIndex = 0
+		if !found.Disk.IsProvenBlank() {
+			found.Disk.Revision = 0
+		}
 	}
 	if w.isStoreKnown() && w.backup.cluster == m.disk.cluster {
 		found.Disk.Stored = w.backup.revision()

@@ -98,14 +98,7 @@ func (f Facts) describeWentBack(r Request) Finding {
 		return found
 	}
 	found.states = []candidate{f.ofBackup(back.Backup).as(beforeRestart)}
-	for _, d := range f.Disks {
-		disk := f.ofDisk(d).as(beforeRestart)
-		disk.revision = d.LikelyRevision(&back.Backup)
-		if !d.Serving && !disk.isUnfit && disk.revision > back.Backup.Reach() {
-			found.states = append(found.states, disk)
-			break
-		}
-	}
+	found.states = append(found.states, f.disksBeyond(back.Backup)...)
 	return found
 }
 

@@ -24,7 +24,7 @@ func (f Facts) isCompared() bool { return f.Comparison != nil && f.Comparison.Fa
 
 // describeEffect returns the effect of the command as the risk of a finding.
 func (f Facts) describeEffect(r Request) string {
-	return fmt.Sprintf("the %s %s", r.Action, LossOf(f).Effect.Summary)
+	return fmt.Sprintf("the %s %s", r.Action, f.findEffect().Summary)
 }
 
 func findShrunkDisk(f Facts, _ Request) []Finding {

@@ -30,12 +30,11 @@ func (f Facts) disksAhead() []lineage.Disk {
 	case !f.DisksCompete:
 		return nil
 	case latest == nil:
-		return f.Disks
+		return lineage.WithoutBlank(f.Disks)
 	}
-	return slices.DeleteFunc(slices.Clone(f.Disks), func(d lineage.Disk) bool {
+	return slices.DeleteFunc(lineage.WithoutBlank(f.Disks), func(d lineage.Disk) bool {
 		hasBetter := d.Passed != "" && f.Disks[0].Passed == ""
-		isContained := d.IsProvenBlank() && !latest.IsBlank() || !d.MayExceed(*latest)
-		return isContained || hasBetter || d.IsUnusable()
+		return !d.MayExceed(*latest) || hasBetter || d.IsUnusable()
 	})
 }
 
@@ -99,18 +98,70 @@ func findDisputedDisks(f Facts, _ Request) []Finding {
 	}}
 }
 
-// findPassedLogs finds raft logs that may be the only copy of the last writes, and are passed over because their
-// databases are damaged. A log does not count if it gives no database, and its own etcd ends on it, too.
+// passedLogs returns the disks whose raft logs may be the only copy of the last writes, and whose databases are
+// damaged. Of logs that cover each other it returns one, if possible one that gives a database. A log does not count if
+// it gives no database, and its own etcd ends on it, too.
+func (f Facts) passedLogs() (passed []lineage.Disk) {
+	var usable, others []lineage.Disk
+	for _, d := range f.Disks {
+		switch {
+		case d.Log.Problem != "", !d.IsOnlyCopy(f.Disks, f.Stores.Latest):
+		case d.Unproven:
+			usable = append(usable, d)
+		case !d.IsUnusable():
+			others = append(others, d)
+		}
+	}
+
+	for _, d := range slices.Concat(usable, others) {
+		covers := func(o lineage.Disk) bool { return o.SharesHistory(d) && o.CoversLogOf(d) && !o.HasOtherLog(d) }
+		if !slices.ContainsFunc(passed, covers) {
+			passed = append(passed, d)
+		}
+	}
+	return passed
+}
+
+// ofLog returns the state of a disk whose damaged database must be rebuilt from its raft log.
+func (f Facts) ofLog(d lineage.Disk) candidate {
+	log := f.ofDisk(d).as(ordinary)
+	log.isUnfit, log.condition = false, SalvageCondition
+	return log
+}
+
+// disksBeyond returns the copies on stopped members that have more than the last backup from before a cluster went
+// back: the best sound disk, and the best raft log that has still more.
+func (f Facts) disksBeyond(b lineage.Backup) (states []candidate) {
+	ahead := slices.DeleteFunc(lineage.WithoutBlank(f.Disks), func(d lineage.Disk) bool {
+		return d.Serving || d.LikelyRevision(&b) <= b.Reach()
+	})
+	add := func(c candidate, d lineage.Disk) {
+		c.revision = d.LikelyRevision(&b)
+		states = append(states, c.as(beforeRestart))
+	}
+
+	sound := slices.IndexFunc(ahead, func(d lineage.Disk) bool { return !d.IsDamaged() })
+	if sound >= 0 {
+		add(f.ofDisk(ahead[sound]), ahead[sound])
+	}
+
+	damaged := slices.IndexFunc(ahead, func(d lineage.Disk) bool { return d.Log.Problem == "" && d.IsOnlyCopy(ahead, &b) })
+	if damaged >= 0 {
+		log := f.ofLog(ahead[damaged])
+		log.condition += ", before this outage"
+		add(log, ahead[damaged])
+	}
+	return states
+}
+
+// findPassedLogs finds raft logs that the source passes over, because their databases are damaged.
 func findPassedLogs(f Facts, _ Request) (all []Finding) {
-	if !f.DisksCompete || f.Source == nil {
+	isSourceDamaged := f.sourceIs(FromDisk) && f.disk(f.Source.ID).IsDamaged() // its own check fails, and has the choices
+	if !f.DisksCompete || f.Source == nil || isSourceDamaged {
 		return nil
 	}
-	for _, d := range f.Disks {
-		isSource := f.sourceIs(FromDisk) && f.disk(f.Source.ID).IsDamaged() // its own check fails, and has the choices
-		isLost := d.Log.Problem != "" || d.IsUnusable() && !d.Unproven
-		if isSource || isLost || !d.IsOnlyCopy(f.Disks, f.Stores.Latest) {
-			continue
-		}
+
+	for _, d := range f.passedLogs() {
 		found := Finding{
 			What: fmt.Sprintf("the database of %s is damaged, and its raft log may have later writes than %s", d.Name,
 				f.Source.Text),
@@ -118,9 +169,7 @@ func findPassedLogs(f Facts, _ Request) (all []Finding) {
 			states: []candidate{f.ofSource().as(doubtful)},
 		}
 		if d.Unproven {
-			log := f.ofDisk(d).as(ordinary)
-			log.isUnfit, log.condition = false, SalvageCondition
-			found.states = append(found.states, log)
+			found.states = append(found.states, f.ofLog(d))
 		}
 		all = append(all, found)
 	}

@@ -108,6 +108,9 @@ type Comparison struct {
 	AuthHash string // of its users and roles
 	Effect   effect.Effect
 
+	// WentBack means that the newest state has an earlier revision than the source, or that the cluster serves and lacks
+	// what its backups have.
+	WentBack bool
 	// ForkedDisk is a member whose disk has another history than the source, or "".
 	ForkedDisk string
 	// BackupFork is what the newest backup, BackupID, shows about a source that is a disk or a file.

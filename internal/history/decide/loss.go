@@ -67,7 +67,7 @@ func (in Installation) extent() Extent {
 		return AllKeys
 	case in.Source.Aside:
 		return KeptElsewhere
-	case isCompared && in.showsLastState():
+	case isCompared && in.Effect.LostAfter == 0 && in.showsLastState():
 		return CountedWrites
 	}
 	return LaterWrites
@@ -82,6 +82,9 @@ func (in Installation) showsLastState() bool {
 	if in.Source.Gap != "" {
 		return false
 	}
+	if in.Source.Kind == FromDisk && in.Source.Revision > 1 {
+		return true
+	}
 
 	// A disk that was started empty, or that was reverted to before the backup, has forgotten the last writes.
 	return slices.ContainsFunc(in.Disks, func(d lineage.Disk) bool {
@@ -95,11 +98,34 @@ func LossOf(f Facts) Loss {
 	in := Installation{Source: *f.Source, Serves: f.Cluster.Serves(), Disks: f.Disks, Effect: f.findEffect()}
 
 	// A backup that was compared with disks may lack all that these disks may lack.
-	if f.sourceIs(FromStore) && !in.Serves && len(f.Disks) > 0 {
+	if f.sourceIs(FromStore) && !in.Serves && len(lineage.WithoutBlank(f.Disks)) > 0 {
 		few := lineage.FindFewLogs(f.Disks, f.Cluster.Size)
 		in.Source.Gap, in.Source.FewLogs = few.String(), few
 	}
+
+	// The effect keeps the verdict, because a stored plan lacks some of its facts.
+	if !in.showsLastState() || f.isComparisonOutdated() {
+		in.Effect.LostAfter = max(1, in.Source.Revision)
+		in.Effect.Summarize()
+	}
 	return in.Loss()
+}
+
+// isComparisonOutdated reports whether the source was compared with a state that is known not to be the last one.
+func (f Facts) isComparisonOutdated() bool {
+	c := f.Comparison
+	if c.WentBack || c.Later != "" || c.Uncompared != "" {
+		return true
+	}
+
+	isOpened := f.Cluster.Serves() || c.Disk != ""
+	if isOpened || !f.sourceIs(FromStore) {
+		return false
+	}
+
+	// The raft log shows how far a member has come, also while its etcd locks the database.
+	reachesSource := func(d lineage.Disk) bool { return d.LikelyRevision(f.Source.Backup) >= f.Source.Revision }
+	return !slices.ContainsFunc(f.Disks, reachesSource)
 }
 
 // IsNone reports whether nothing shows that writes are lost, or may be. What could not be read counts as a loss. This

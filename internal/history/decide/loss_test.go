@@ -43,6 +43,48 @@ func TestExtentOfLoss(t *testing.T) {
 	}
 }
 
+func TestNoLossNeedsAWitness(t *testing.T) {
+	backup := lineage.Backup{ID: "b1", ClusterID: "c1", Revision: 50, RaftIndex: 55}
+	locked := diskAt("m1", 20)
+	locked.Revision, locked.Log.DBIndex = 0, 0
+	serving := []string{"m1"}
+
+	for _, c := range []struct {
+		name      string
+		disks     []lineage.Disk
+		serving   []string
+		found     Comparison
+		lostAfter int64
+	}{
+		{name: "a disk ends with the backup", disks: []lineage.Disk{diskAt("m1", 50)}},
+		{name: "the cluster serves", serving: serving},
+		{name: "no disk is left", lostAfter: 50},
+		{name: "a blank disk", disks: []lineage.Disk{{Name: "m1", Revision: 1}}, lostAfter: 50},
+		{name: "a reverted disk", disks: []lineage.Disk{diskAt("m1", 20)}, lostAfter: 50},
+		{name: "a reverted disk runs without a quorum", disks: []lineage.Disk{locked}, lostAfter: 50},
+		{name: "reverted disks serve", serving: serving, found: Comparison{WentBack: true}, lostAfter: 50},
+		{name: "a record is later", serving: serving, found: Comparison{Uncompared: "revision 60"}, lostAfter: 50},
+	} {
+		loss := LossOf(Facts{Source: sourceInStore(backup), Disks: c.disks, Comparison: &c.found,
+			Cluster: Cluster{Size: 1, Serving: c.serving}})
+
+		isCounted := loss.Extent == CountedWrites
+		if loss.Effect.LostAfter != c.lostAfter || isCounted != (c.lostAfter == 0) {
+			t.Errorf("%s: %s, with the effect %+v", c.name, loss.Extent, loss.Effect)
+		}
+	}
+}
+
+func TestBlankDiskIsNoSource(t *testing.T) {
+	blank := lineage.Disk{Name: "m1", Revision: 1, Log: lineage.Log{ClusterID: "c0", Term: 1, Index: 3}}
+	for _, latest := range []*lineage.Backup{nil, {Revision: 1}, {Revision: 2}} {
+		f := Facts{DisksCompete: true, Disks: []lineage.Disk{blank}, Stores: Stores{Latest: latest}}
+		if Choose(f) != nil {
+			t.Errorf("it is chosen beside the backup %+v", latest)
+		}
+	}
+}
+
 // checkLoss fails unless a choice begins with the loss of the plan that it leads to. f and r are those of that plan.
 // checkOffer calls it for every scenario, and for random disasters.
 func checkLoss(t *testing.T, c advice.Choice, f Facts, r Request) {

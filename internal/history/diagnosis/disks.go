@@ -35,7 +35,7 @@ func (v voter) isWitness() bool { return v.standing >= forked }
 func (v voter) hasDamagedDatabase() bool { return v.Disk.State == Read && v.Disk.IsDamaged() }
 
 // hasWholeLog reports whether the raft log was read to its end. The database does not matter.
-func (d Disk) hasWholeLog() bool { return d.State == Read && d.Log.Problem == "" && d.Log.Damage == "" }
+func (d Disk) hasWholeLog() bool { return d.State == Read && d.HasWholeLog() }
 
 // hasForgotten reports whether the disk is that of an empty start, while another one has writes.
 func (d Disk) hasForgotten(o Disk) bool {

@@ -80,7 +80,7 @@ func (c *cluster) findGoneBack() []Cause {
 
 	found.Remedy, found.Otherwise = c.chooseWayBack()
 	if found.Remedy != nil {
-		found.Remedy.Condition = "etcd has lost data by accident"
+		found.Remedy = new(found.Remedy.onlyIf("etcd has lost data by accident"))
 	}
 	return c.waitForMachines(found)
 }
@@ -105,7 +105,7 @@ func (c *cluster) chooseWayBack() (restore *Remedy, otherwise []advice.Choice) {
 	if !isPlainRestore {
 		return nil, c.WaysBack
 	}
-	return new(c.adoptOffer(Restore, best)), c.WaysBack[1:]
+	return new(c.adoptOffer(Restore, best).onlyIf(best.If)), c.WaysBack[1:]
 }
 
 // waitForMachines holds back the restore of a cause until every machine can take part in it, or is given up.

@@ -103,6 +103,12 @@ func (c *cluster) askIfStoresAreMissed(cause Cause) Cause {
 	if len(signs) == 0 || cause.Remedy == nil {
 		return cause
 	}
+
+	// No answer makes a blank disk a source, so the restore needs a store.
+	if cause.Remedy.Action == Restore && c.best.Disk.IsProvenBlank() {
+		return cause
+	}
+
 	cause.What += "; but " + strings.Join(slices.Concat(c.Stores.Unseen, signs), "; ")
 	cause.Remedy = new(cause.Remedy.onlyIf("no one needs the later writes that the stores may have"))
 	cause.Otherwise = append(c.byHand("bring the store back"), cause.Otherwise...)
@@ -320,11 +326,11 @@ func (c *cluster) describeLoss() Cause {
 		}
 		found = append(found, what)
 	}
+	restore := c.rebuild()
 	if c.isBehindStores() {
 		found = append(found, "the best disk is older than what the stores have")
-	}
-	restore := c.rebuild()
-	if !c.hasEnoughWitnesses() {
+		restore = restore.losing("any writes that no store has")
+	} else if !c.hasEnoughWitnesses() {
 		without := c.votersWith(func(v voter) bool { return !v.isWitness() })
 		restore = restore.losing("any writes that only " + list(without) + " had, and no store has")
 	}

@@ -165,9 +165,14 @@ type Finding struct {
 	Doubt   string `json:"doubt,omitempty"`   // why there can be a newer state than the one that was compared
 	Forked  bool   `json:"forked,omitempty"`  // a disk or a backup has another history than the source
 	Summary string `json:"summary"`
+
+	// LostAfter is the revision of the source if no copy that was compared is known to have the last write; else 0. The
+	// writes after it are lost, and were not counted.
+	LostAfter int64 `json:"lost_after_revision,omitempty"`
 }
 
-// IsClean reports whether the comparison has succeeded, and has found no difference and no doubt.
+// IsClean reports whether the comparison has succeeded, and has found no difference and no doubt. With LostAfter,
+// that does not prove that nothing is lost.
 func (f *Finding) IsClean() bool {
 	return f.IsEmpty() && !f.Forked && f.Unknown == "" && f.Later == "" && f.Doubt == ""
 }
@@ -181,6 +186,10 @@ func (f *Finding) Summarize() *Finding {
 		f.Summary = "undoes " + f.Later
 	case f.Later != "":
 		f.Summary += "; and loses " + f.Later
+	case f.LostAfter > 0 && f.IsEmpty():
+		f.Summary = fmt.Sprint("loses any writes after revision ", f.LostAfter)
+	case f.LostAfter > 0:
+		f.Summary += fmt.Sprint("; and loses any writes after revision ", f.LostAfter)
 	}
 	if f.Doubt != "" {
 		f.Summary += "; but " + f.Doubt

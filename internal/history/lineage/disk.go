@@ -74,6 +74,9 @@ func (d Disk) IsWhole() bool {
 	return (d.Log.Problem == "" || d.Salvaged) && d.Log.Damage == "" && !d.IsDamaged()
 }
 
+// HasWholeLog reports whether the raft log was read to its end. The database does not matter.
+func (d Disk) HasWholeLog() bool { return d.Log.Problem == "" && d.Log.Damage == "" }
+
 // IsBlank reports whether the disk shows no write, as after an empty start.
 func (d Disk) IsBlank() bool { return d.Revision <= 1 && d.Log.Change == 0 }
 
@@ -130,13 +133,16 @@ func (d Disk) MayExceed(b Backup) bool {
 	return d.MaxRevision() > b.Revision || l.DBAuth != b.AuthHash
 }
 
+// CoversLogOf reports whether the raft log goes at least as far as that of another disk, or has its last change.
+func (d Disk) CoversLogOf(o Disk) bool {
+	hasLastChange := o.Log.Change > 0 && d.Log.Change == o.Log.Change && d.Log.ChangeSum == o.Log.ChangeSum
+	return d.Log.Compare(o.Log) >= 0 || hasLastChange
+}
+
 // IsOnlyCopy reports whether the database is damaged, and the raft log may have writes that no sound disk has, nor the
 // latest backup, which can be nil.
 func (d Disk) IsOnlyCopy(all []Disk, latest *Backup) bool {
-	covers := func(o Disk) bool {
-		hasLastChange := d.Log.Change > 0 && o.Log.Change == d.Log.Change && o.Log.ChangeSum == d.Log.ChangeSum
-		return !o.IsDamaged() && !o.IsBlank() && (o.Log.Compare(d.Log) >= 0 || hasLastChange)
-	}
+	covers := func(o Disk) bool { return !o.IsDamaged() && !o.IsBlank() && o.CoversLogOf(d) }
 	return d.IsDamaged() && !slices.ContainsFunc(all, covers) && (latest == nil || d.MayExceed(*latest))
 }
 

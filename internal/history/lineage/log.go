@@ -22,7 +22,7 @@ type Log struct {
 	// why it cannot be read at all; then Term and Index are the database's
 	Problem string    `json:"problem,omitempty"`
 	Written time.Time `json:"written"` // its last change
-	// What the database file contains of it; zero if a process has the file open.
+	// What the database file contains of it; zero if a process has the file open, except for revision 1.
 	DBIndex    uint64 `json:"db_index,omitempty"`
 	DBRevision int64  `json:"db_revision,omitempty"`
 	DBBytes    int64  `json:"db_bytes,omitempty"`

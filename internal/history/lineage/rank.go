@@ -17,7 +17,8 @@ const (
 func Majority(voters int) int { return voters/2 + 1 }
 
 // Rank puts the most advanced disk first: by term and index of the last log entry, as in raft's elections. A log proves
-// nothing about a database, so those come last that are damaged, outvoted, or lack what another one has.
+// nothing about a database, so those come last that are damaged, outvoted, or lack what another one has. Only
+// blank disks come after them.
 func Rank(disks []Disk) {
 	for i := range disks {
 		d := &disks[i]
@@ -39,8 +40,25 @@ func Rank(disks []Disk) {
 	}
 	emptyFirst := func(a, b string) int { return cmp.Compare(min(1, len(a)), min(1, len(b))) }
 	slices.SortStableFunc(disks, func(a, b Disk) int {
-		return cmp.Or(emptyFirst(a.Passed, b.Passed), b.Log.Compare(a.Log), emptyFirst(a.Log.Problem, b.Log.Problem))
+		return cmp.Or(cmp.Compare(a.tier(), b.tier()), b.Log.Compare(a.Log), emptyFirst(a.Log.Problem, b.Log.Problem))
 	})
+}
+
+// tier orders disks before their raft logs do, the lowest first.
+func (d Disk) tier() int {
+	switch {
+	case d.IsProvenBlank():
+		return 2
+	case d.Passed != "":
+		return 1
+	}
+	return 0
+}
+
+// WithoutBlank returns a copy of the disks without those that are proven blank. These are no source, no rival of
+// another copy, and no witness.
+func WithoutBlank(disks []Disk) []Disk {
+	return slices.DeleteFunc(slices.Clone(disks), Disk.IsProvenBlank)
 }
 
 // Votes counts the peers of a disk that have its contents, with itself, and those that have other contents.
@@ -107,8 +125,7 @@ type FewLogs struct {
 func FindFewLogs(ranked []Disk, voters int) FewLogs {
 	witnesses := 0
 	for _, d := range ranked {
-		hasForgotten := d.IsBlank() && ranked[0].Revision > 1
-		if d.IsWhole() && d.SharesHistory(ranked[0]) && !hasForgotten {
+		if d.isWitnessOf(ranked[0]) {
 			witnesses++
 		}
 	}
@@ -117,6 +134,18 @@ func FindFewLogs(ranked []Disk, voters int) FewLogs {
 		return FewLogs{}
 	}
 	return FewLogs{Read: witnesses, Voters: max(1, voters)}
+}
+
+// isWitnessOf reports whether the disk shows all that its member has acknowledged in the history of the best disk.
+func (d Disk) isWitnessOf(best Disk) bool {
+	hasForgotten := d.IsBlank() && !best.IsBlank()
+	if hasForgotten || !d.SharesHistory(best) {
+		return false
+	}
+
+	// A damaged database hides nothing if the best disk has all that is in the raft log beside it.
+	isLogCovered := d.HasWholeLog() && best.IsWhole() && best.CoversLogOf(d)
+	return d.IsWhole() || isLogCovered
 }
 
 // String returns the warning for a person, or "" if enough logs were read.

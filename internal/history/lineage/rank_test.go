@@ -62,3 +62,25 @@ func TestHasForgotten(t *testing.T) {
 		}
 	}
 }
+
+func TestWitnesses(t *testing.T) {
+	running := Disk{Name: "best", Log: Log{Term: 2, Index: 50, Change: 50}}
+	damaged := func(index uint64) Disk { return Disk{Log: Log{Term: 2, Index: index, Change: index, DBDamage: "x"}} }
+
+	for name, c := range map[string]struct {
+		other     Disk
+		isWitness bool
+	}{
+		"started empty, and elected since":     {Disk{Revision: 1, Log: Log{Term: 3, Index: 7}}, false},
+		"a damaged database with the same log": {damaged(50), true},
+		"a damaged database with a longer log": {damaged(60), false},
+	} {
+		disks := []Disk{c.other, running}
+		Rank(disks)
+
+		gap := DescribeGap(disks, 3)
+		if disks[0].Name != running.Name || (gap == "") != c.isWitness {
+			t.Errorf("%s: the best disk is %q, and the gap %q", name, disks[0].Name, gap)
+		}
+	}
+}

@@ -59,6 +59,12 @@ func (w *Writer) describeEffect(loss decide.Loss) {
 		w.line("  What this undoes %s.", e.Summary)
 	case e.IsEmpty() && e.Later == "" && e.Doubt != "":
 		w.line("  Writes may be lost: %s.", e.Doubt)
+	case e.LostAfter > 0: // describeLaterWrites has named these writes
+		counted := *e
+		counted.LostAfter = 0
+		if !counted.IsEmpty() || counted.Later != "" {
+			w.line("  This %s.", counted.Summarize().Summary)
+		}
 	default:
 		w.line("  This %s.", e.Summary)
 	}
