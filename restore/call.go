@@ -25,6 +25,7 @@ type call struct {
 	// rehearsal is set if the plan is only shown, and names its files in the spool. Such a plan is complete even if the
 	// cluster serves, which a restore refuses before it fetches anything.
 	rehearsal string
+	isSurvey  bool // see [Survey]
 
 	without []string // members that the run does not touch
 	answers Answers

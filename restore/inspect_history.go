@@ -146,6 +146,19 @@ func (ar *archive) findRivals(ctx context.Context, h *storedHistory, m catalog.M
 	return identity.Rivals(ctx, ar.backupRepository(), h.lines, h.snaps, m, ar.Now())
 }
 
+// findFork returns the evidence that another cluster writes to the stores too, or nil.
+func (ar *archive) findFork(ctx context.Context, h *storedHistory) *changes.Fork {
+	return ar.newFinder(h, "").FindFork(ctx)
+}
+
+// storedEndOf returns the last revision that the cluster of a disk is known to have stored, or 0. fork can be nil.
+func (h *storedHistory) storedEndOf(d lineage.Disk, fork *changes.Fork) int64 {
+	if fork != nil && fork.ClusterID == d.Log.ClusterID {
+		return fork.Reached
+	}
+	return h.endOf(h.lineOf(d))
+}
+
 // lineOf returns the newest line with the cluster id of a survivor, or "". An empty restart keeps the id, so its line
 // does not count for a survivor that has reached the end of the line before, if that has the higher revisions, or if
 // the survivor has stopped before the new line began.
@@ -390,7 +403,7 @@ func (h *storedHistory) lastSeenAt(p state.Point) time.Time {
 // ref returns how a person names a whole backup with its captured changes.
 func (s Source) ref() string {
 	if s.Captured > 0 {
-		return changes.RefAt(s.ID, s.Revision)
+		return changes.RefOn(s.ID, s.Revision, s.Branch)
 	}
 	return s.ID
 }

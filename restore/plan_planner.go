@@ -224,6 +224,9 @@ func (p *Plan) addHistory(history *storedHistory, o *observation, src *databaseS
 		if src.Captured > 0 {
 			p.Format = max(p.Format, capturedFormat)
 		}
+		if src.Branch != "" {
+			p.Format = max(p.Format, branchFormat)
+		}
 	}
 	p.LastServed = refineLastServed(history.lastServed(source), o, now)
 	p.Highest, p.HighestFrom = history.highestRevision()

@@ -84,6 +84,11 @@ func (sf *sourceFinder) chooseStored(ctx context.Context, g *groundwork, store s
 	if src == nil {
 		return nil, err
 	}
+	if writers, ok := errors.AsType[*state.WritersError](err); ok { // other stored states would be offered blindly
+		g.facts.Stores.Writers, g.facts.Stores.OwnRevision = &writers.Refusal, writers.Fork.Reached
+		g.facts.Stores.Latest = sf.gatherer.describeStored(g.history, src)
+		return src, nil
+	}
 	if objection, ok := errors.AsType[agents.Refusal](err); ok {
 		g.facts.Stores.Objection = &objection
 	}
@@ -97,7 +102,7 @@ func (sf *sourceFinder) chooseStored(ctx context.Context, g *groundwork, store s
 func storedSource(from *state.Source) *databaseSource {
 	snap, m := from.Backup, from.Manifest
 	src := &databaseSource{from: from, Source: Source{Kind: "store", ID: snap.ID, Where: strings.Join(snap.Stores, ", "),
-		Line: snap.Line, Revision: from.Last, Captured: from.Last - snap.Revision, Time: snap.Time}}
+		Line: snap.Line, Revision: from.Last, Captured: from.Last - snap.Revision, Branch: from.Branch, Time: snap.Time}}
 	if m.Source == catalog.SourceImport {
 		src.Time, src.Note = time.Time{}, "it was stored at "+stamp(snap.Time)+olderData
 	}

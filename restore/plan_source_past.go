@@ -24,6 +24,7 @@ func (sf *sourceFinder) resolve(ctx context.Context, history *storedHistory, o *
 	}
 	f, src := sf.archive.newFinder(history, store), only
 	f.Create, f.Progress, f.Say = sf.spool.createProbe, oneStage{sf.Options.Progress, "search"}, sf.Progress.Say
+	f.Rehearses = sf.isSurvey || sf.Sandbox
 	sf.spool.probe.finder = f
 	if only != nil {
 		request.From = only.from

@@ -63,7 +63,7 @@ func (r *restoration) readDisks(ctx context.Context, g *groundwork) (map[string]
 		return nil, err
 	}
 	r.fleet.addDamage(ctx, logs)
-	disks := map[string]diagnosis.Disk{}
+	disks, fork := map[string]diagnosis.Disk{}, r.archive.findFork(ctx, g.history)
 	for _, m := range r.Members {
 		s, isReached := o.states[m.Name]
 		i := slices.IndexFunc(logs, func(d lineage.Disk) bool { return d.Name == m.Name })
@@ -78,7 +78,7 @@ func (r *restoration) readDisks(ctx context.Context, g *groundwork) (map[string]
 			disks[m.Name] = diagnosis.Disk{State: diagnosis.NoData}
 		default:
 			disks[m.Name] = diagnosis.Disk{State: diagnosis.Read, Disk: logs[i], Voters: r.fleet.nameVoters(ctx, s.Listed),
-				Stored: g.history.endOf(g.history.lineOf(logs[i]))}
+				Stored: g.history.storedEndOf(logs[i], fork)}
 		}
 	}
 	return disks, nil

@@ -51,7 +51,7 @@ const baseBackupTime = 30 * time.Second
 // begin runs the survey with a new planner.
 func (s *survey) begin(ctx context.Context, o Options) {
 	run := (&Restorer{o}).begin()
-	run.rehearsal, s.planner = catalog.NewID(catalog.KindRun), run.planner
+	run.rehearsal, run.isSurvey, s.planner = catalog.NewID(catalog.KindRun), true, run.planner
 	defer run.spool.closeProbe()
 	plan, err := s.newPlan(PlanRestore)
 	if err != nil {

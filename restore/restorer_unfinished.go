@@ -234,6 +234,9 @@ func (r *restoration) collectInterim(ctx context.Context, plan Plan, states map[
 		r.Progress.Say("it is unknown whether there are newer backups than that of run %s: %v", plan.Run, history.err)
 	}
 	c.Backup = plan.findLaterStored(history)
+	if c.Backup != "" && r.archive.findFork(ctx, history) != nil { // the other cluster has continued
+		c.Backup = ""
+	}
 	return c, nil
 }
 

@@ -288,6 +288,15 @@ func (x recheck) listNewlyStored(ctx context.Context) (stored interim.Stored, er
 			stored.StreamEnds = append(stored.StreamEnds, last)
 		}
 	}
+
+	// A second writer continues while this cluster is stopped, so the stores prove nothing then.
+	if len(stored.Backups)+len(stored.StreamEnds) > 0 {
+		fork := x.archive.findFork(ctx, history)
+		if fork != nil {
+			stored.Backups, stored.StreamEnds = nil, nil
+		}
+	}
+
 	for _, e := range repository.StoreErrors(history.err) {
 		stored.Silent = append(stored.Silent, e.Store)
 	}

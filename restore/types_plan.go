@@ -130,6 +130,8 @@ type Source struct {
 	ShortNote *string `json:"short_note,omitempty"`
 	// Captured is the number of captured revisions that continue the backup. Time is then that of the last one.
 	Captured int64 `json:"captured,omitempty"`
+	// Branch names the history of these revisions, if two clusters have continued the backup.
+	Branch string `json:"branch,omitempty"`
 	// Keys are those that the agents supply. They replace keys of the source, or are all that an empty cluster has.
 	Keys map[string][]byte `json:"keys,omitempty"`
 	// KeysInDoubt means that the old cluster may have had newer values of Keys than the plan saw.

@@ -13,18 +13,19 @@ const PlanFormat = 1
 // The higher formats. Journals contain these numbers, so they never change. Each comment names what the plan has, and
 // what an earlier program would do with the plan.
 const (
-	pastFormat     = 2 // a past revision: restore the whole backup
-	heldFormat     = 3 // agents that elect no leader until the step agents releases them: never release them
-	pointFormat    = 4 // a past revision that is not from a backup, or gives keys a new lease: prepare it wrongly
-	capturedFormat = 5 // captured changes: resume the run without them
-	salvagedFormat = 6 // a database that was rebuilt from a raft log: fail to build the database again
-	liveFormat     = 7 // a live drill: install its backup without the later writes
-	lockFormat     = 8 // kept locks: remove them when it prepares the database again
-	dockerFormat   = 9 // a member in a container: neither stop the container nor allow its starts again
+	pastFormat     = 2  // a past revision: restore the whole backup
+	heldFormat     = 3  // agents that elect no leader until the step agents releases them: never release them
+	pointFormat    = 4  // a past revision that is not from a backup, or gives keys a new lease: prepare it wrongly
+	capturedFormat = 5  // captured changes: resume the run without them
+	salvagedFormat = 6  // a database that was rebuilt from a raft log: fail to build the database again
+	liveFormat     = 7  // a live drill: install its backup without the later writes
+	lockFormat     = 8  // kept locks: remove them when it prepares the database again
+	dockerFormat   = 9  // a member in a container: neither stop the container nor allow its starts again
+	branchFormat   = 10 // one of two histories of captured changes: resume the run with the other
 )
 
 // newestFormat is the highest format of a plan that this program can carry out.
-const newestFormat = dockerFormat
+const newestFormat = branchFormat
 
 // formatFor returns the lowest format that a plan with these members can have.
 func formatFor(members []Member) int {

@@ -741,6 +741,21 @@ tests:
               description: 'It may have been started empty. FIRST, if the last primary of Patroni is away or was replaced, stop Patroni and PostgreSQL there, and copy its data directory. Then run requorum repair.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-cluster-went-back'
 
+  - name: two writers
+    interval: 1m
+    input_series:
+      - {series: 'requorum_problem{cluster="dcs",name="two_writers",severity="critical",instance="a"}', values: '_x5 1x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: RequorumTwoWriters, exp_alerts: []}
+      - eval_time: 7m
+        alertname: RequorumTwoWriters
+        exp_alerts:
+          - exp_labels: {cluster: dcs, page: "true", severity: critical}
+            exp_annotations:
+              summary: 'dcs: two machines store different changes under this name'
+              description: 'One may be a clone of the other. Run requorum status, which names both.'
+              runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#two-machines-store-different-changes'
+
   - name: backups were tampered with
     interval: 1m
     input_series:

@@ -47,6 +47,9 @@ type Line struct {
 	Since time.Time `json:"since,omitzero"`
 	// Sight is set if the restore that began the line has not seen every store, or if no store has its record.
 	Sight *Sight `json:"sight,omitempty"`
+	// Sole reports that a person has opened it to choose between two clusters that stored changes under one name. Streams
+	// of changes that began earlier continue neither its backups nor those of later lines.
+	Sole bool `json:"sole,omitempty"`
 	// Accepted reports that a person confirmed the line. It is no part of the object, but one of its own beside it.
 	Accepted bool `json:"-"`
 	// Deduced reports that no store has the object, so that the line is described by its backups.

@@ -31,7 +31,7 @@ func (c clusterWork) capture(ctx context.Context, service daemon.CaptureHooks) {
 	log := c.program.Log.With("cluster", name)
 	alert := captureAlert{cluster: name, began: time.Now(), patience: max(3*interval, time.Minute)}
 	capture.Run(ctx, capture.Options{
-		Interval: interval, Repository: c.Repository, Log: log,
+		Interval: interval, Repository: c.Repository, Machine: c.program.Host, Log: log,
 		Backup: service.Backup, Tried: service.Tried, StoreIsBack: service.StoreIsBack,
 		Queue: changes.QueueIn(c.Spool.Dir, c.Config.QueueName()), Listed: c.listed,
 		Connect: func() (*cluster.Client, error) { return c.Check.Connect(nil) },

@@ -20,6 +20,7 @@ import (
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/store/cache"
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/catalog"
@@ -140,6 +141,9 @@ func (w *watcher) Observe(ctx context.Context) (daemon.Observation, error) {
 	})
 	facts := w.gatherFacts(ctx, o)
 	found := slices.Concat(health.JudgeHistory(facts), w.tracker.Add(o, facts))
+	if w.history.Fork != nil {
+		found = append(found, health.DescribeFork(w.name, w.history.Fork))
+	}
 	if w.deletions != nil && len(w.restores) == 0 {
 		found = append(found, w.deletions.update(ctx, o)...)
 	}
@@ -224,7 +228,18 @@ func (w *watcher) continuesListed(ctx context.Context, o *health.Observation) bo
 	ctx, cancel := context.WithTimeout(cache.AllowListings(ctx, o.Time.Add(-detailsInterval)), 10*time.Second)
 	defer cancel()
 	h := identity.CompareHistory(ctx, w.client, o.Statuses, w.repo, o.Time)
-	return !h.Unknown && !h.New && h.WentBack == "" && h.Line.Line == w.history.Line.Line
+	return !h.Unknown && !h.New && h.WentBack == "" && h.Fork == nil && h.Line.Line == w.history.Line.Line
+}
+
+// findForkAgain returns the evidence of the known second writer, or nil if the stores show that this has ended.
+func (w *watcher) findForkAgain(ctx context.Context, now time.Time) *changes.Fork {
+	finder := state.Load(ctx, w.repo, now)
+	fork := finder.FindFork(ctx)
+	isUnknown := finder.Unlisted != nil || ctx.Err() != nil
+	if fork == nil && isUnknown {
+		return w.history.Fork
+	}
+	return fork
 }
 
 // raftIndex returns the highest one of the members.
@@ -249,8 +264,13 @@ func (w *watcher) compareHistory(ctx context.Context, o *health.Observation) {
 		w.historyDue = o.Time.Add(detailsAgainInterval)
 		return
 	}
+	if h.Fork == nil && w.history.Fork != nil { // a new backup hides it from the comparison
+		h.Fork = w.findForkAgain(ctx, o.Time)
+	}
 	if w.history, w.historyDue = h, (time.Time{}); h.WentBack != "" {
 		w.historyDue = o.Time.Add(historyAgainInterval)
+	} else if h.Fork != nil {
+		w.historyDue = o.Time.Add(detailsAgainInterval)
 	}
 	// A restore or a rollback opens its own line before it ends its hold, which every store that answers has.
 	if isNews(h) {

@@ -41,6 +41,10 @@ type Stores struct {
 	Latest *lineage.Backup
 	// Objection is the refusal of Latest by the rules for signatures, or nil.
 	Objection *agents.Refusal
+	// Writers is the question which of two clusters that have stored changes is this one, or nil. This one has had at
+	// least OwnRevision then.
+	Writers     *agents.Refusal
+	OwnRevision int64
 	// Break describes the gap at which the captured changes of Latest end, if others can be read behind it.
 	Break string
 	// UnsignedUntil is the last revision behind Break if only signatures are missing there, or 0.

@@ -113,6 +113,9 @@ func checkLoss(t *testing.T, c advice.Choice, f Facts, r Request) {
 // bringsOwnWords reports whether a choice is among the facts, because another package has made it.
 func (f Facts) bringsOwnWords(c advice.Choice) bool {
 	var given []advice.Choice
+	if f.Stores.Writers != nil {
+		given = append(given, f.Stores.Writers.Offer.Choices...)
+	}
 	if f.Stores.Objection != nil {
 		given = append(given, f.Stores.Objection.Offer.Choices...)
 	}

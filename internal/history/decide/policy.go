@@ -52,6 +52,7 @@ func by(answers ...answer) []answer { return answers }
 var policy = []rule{
 	// Which state is restored. A person who names it has answered the question.
 	{"ambiguous-state", inRestore, OtherHistory, Refuse, nil, findAmbiguousState},
+	{"two-writers", inRestore, ForeignData, Refuse, by(atState, fromCopy), findTwoWriters},
 	{"unsigned", inRestore, WrongState, Refuse, by(atState, fromCopy, allowUnsigned), findUnsigned},
 	{"two-lines", inRestore, OtherHistory, Refuse, by(atState, atLatest, beforeKey, fromCopy), findRivalLines},
 	{"unseen-backup", inRestore, OtherHistory, Refuse, by(atState, beforeKey, fromCopy), findUnseenBackups},

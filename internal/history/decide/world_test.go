@@ -43,6 +43,7 @@ func (f Facts) forRequest(r Request) Facts {
 			b = f.backups()[i].Alone()
 		}
 		if f.Source = sourceInStore(b); hasRevision {
+			revision, _, _ = strings.Cut(revision, ".")
 			f.Source.Revision, _ = strconv.ParseInt(revision, 10, 64) // 0 fails the scenario
 			f.Source.Ref, f.Source.Text = r.value("--at"), "backup "+r.value("--at")
 		}

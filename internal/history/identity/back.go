@@ -29,8 +29,11 @@ type Continuity struct {
 	// WentBack describes for a person that the cluster lacks what Backup has. It is empty if the cluster continues
 	// Backup, or if a person has accepted Line.
 	WentBack string
+	// Fork is the evidence of a second writer, if the comparison has met one.
+	Fork *changes.Fork
 
 	verdict verdict
+	seen    catalog.Seen
 }
 
 // Advice returns the two commands between which a person must choose if the cluster with this name went back.
@@ -122,7 +125,14 @@ func (c comparison) compareWithLatest(ctx context.Context, latest catalog.Snapsh
 		return Continuity{}
 	}
 
+	// What a second writer has stored is not missing.
+	fork := c.findFork(ctx, f, v)
+	if fork != nil && v.wentBack() && c.isSideOf(ctx, fork) {
+		v = continues
+	}
+
 	h := Continuity{
+		Fork: fork, seen: c.seenNow(f.member),
 		Line: f.line, New: f.isNewLine, Recorded: f.isRecordedLine,
 		Backup: f.backup, Reached: f.reached, Returned: v == returned, verdict: v,
 	}

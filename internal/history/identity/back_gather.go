@@ -47,7 +47,7 @@ func (c comparison) gather(ctx context.Context, latest catalog.Snapshot) (f hist
 	f.manifest, _ = c.Backups.Manifest(ctx, backup) // without it, only lines and revisions are compared
 	c.preferLostRival(ctx, &f, serving)
 	f.isNewest = f.backup.ID == newest.ID
-	f.reached = captured.Reach(f.backup).Revision
+	f.captured, f.reached = captured, captured.Reach(f.backup).Revision
 
 	f.ask = c.newProbes(ctx, f, serving, captured)
 	return f, true

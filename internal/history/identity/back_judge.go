@@ -2,6 +2,7 @@ package identity
 
 import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -52,6 +53,8 @@ type historyFacts struct {
 	reached  int64            // the revision of backup, or of the last change that was captured after it
 	isNewest bool             // no later backup was passed over in favour of backup
 	isRival  bool             // backup was chosen from the [Rivals] of the latest backup
+
+	captured changes.Listing // after the latest backup
 
 	ask probes
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,11 +49,24 @@ func (f *Finder) fetchChain(ctx context.Context, afterSigned bool, s *changes.St
 	if err != nil {
 		return nil, err
 	}
-	archive := f.captured.Archive
-	if afterSigned {
-		archive = archive.Signed()
+	return f.archive(afterSigned).Fetch(ctx, s, want, file), context.Cause(ctx)
+}
+
+// fetchBranches is fetchChain for each history in the span.
+func (f *Finder) fetchBranches(ctx context.Context, afterSigned bool, s *changes.Stream, want changes.Span) (
+	[]*changes.Chain, error) {
+	file, err := f.Create(0)
+	if err != nil {
+		return nil, err
 	}
-	return archive.Fetch(ctx, s, want, file), context.Cause(ctx)
+	return f.archive(afterSigned).Branches(ctx, s, want, file), context.Cause(ctx)
+}
+
+func (f *Finder) archive(onlySigned bool) *changes.Archive {
+	if onlySigned {
+		return f.captured.Archive.Signed()
+	}
+	return f.captured.Archive
 }
 
 // A Break is where the changes after a backup end, although later ones were captured.
@@ -93,12 +107,18 @@ func (f *Finder) extend(ctx context.Context, p Point, until int64) (Point, error
 				p.Time = at.Time
 			}
 		}
+		if best.IsBranch {
+			longer.Branch = best.Branch()
+			p.Note = JoinNotes(p.Note, "TWO machines have stored different changes; these are from "+
+				cmp.Or(best.Machine(ctx), "one of them"))
+		}
 		if best.Failed {
 			p.Note = JoinNotes(p.Note, "some of its changes have FAILED a verification")
 		}
 	}
 	switch end := listed.End(p.Line, f.Snaps); {
 	case p.Revision >= until:
+	case best.IsBranch && best.Broken == nil: // later revisions are those of the other writer
 	case end.Last > p.Revision && (until == changes.Newest || best.Broken != nil):
 		why := fmt.Sprintf("the later ones are not known to continue backup %s", p.ID)
 		if best.Broken != nil {
@@ -107,9 +127,7 @@ func (f *Finder) extend(ctx context.Context, p Point, until int64) (Point, error
 		p.Break = Break{Behind: best.Behind || best.Broken == nil || end.Last > best.Stream.End().Last}
 		p.Break.Why = fmt.Sprintf("changes were captured up to revision %d of %s, but the last good revision is %d: %s",
 			end.Last, end.Time.Format(time.RFC3339), p.Revision, why)
-		if began := listed.Streams[len(listed.Streams)-1].Began; best.Broken == nil && began.After(p.Backup.Time) {
-			p.Break.Restarted = began
-		}
+		p.Break.Restarted = listed.Restarted(p.Backup)
 		if best.EndsAtUnsigned() {
 			p.Break.Unsigned = best.Stream.Reach(catalog.Moment{Revision: p.Revision}).Revision
 		}

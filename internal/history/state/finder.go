@@ -33,6 +33,8 @@ type Finder struct {
 	Unlisted error     // why there may be more lines and backups
 	Now      time.Time // when the person asked
 	Store    string    // if set, only its captured changes count
+	// Rehearses means that no point reaches a real cluster, so that no second writer is searched for.
+	Rehearses bool
 	// Listed, if set, is an earlier result of [Finder.Captured] for the same stores. It is used if it has enough.
 	Listed changes.Listing
 
@@ -52,7 +54,8 @@ type Finder struct {
 	open    []*Source
 	temp    []*os.File
 
-	captured changes.Listing // see [Finder.Captured]
+	captured changes.Listing          // see [Finder.Captured]
+	forks    map[string]*changes.Fork // the last result of findForkAround, by its arguments
 }
 
 // Load returns a Finder for the backups that the stores list. A store that does not answer leaves the others usable.

@@ -55,7 +55,7 @@ func (p Point) Ref() string {
 	case p.Kind != KindStore:
 		return fmt.Sprint(p.Revision)
 	case p.Past, p.Chain != nil:
-		return changes.RefAt(p.ID, p.Revision)
+		return changes.RefOn(p.ID, p.Revision, p.Branch)
 	}
 	return p.ID
 }
@@ -75,7 +75,7 @@ func Share(a, b *Point) {
 	if a.Last > b.Last {
 		a, b = b, a
 	}
-	if a.anySource && a.Line == b.Line && b.contains(a.Revision) {
+	if a.anySource && a.Line == b.Line && b.Branch == "" && b.contains(a.Revision) {
 		a.Source, a.Past = b.Source, a.Revision < b.Last
 	}
 }

@@ -48,8 +48,20 @@ func (f *Finder) Prove(ctx context.Context, snap catalog.Snapshot) Proof {
 	}
 	p.Unknown = p.listed.Err
 	last := wanted[len(wanted)-1]
+	span := changes.Span{First: wanted[0].First, Last: last.Last}
+
+	// The changes of one writer differ from the backups of the other, and neither is damaged.
+	fork := p.listed.FindFork(ctx, snap.Line, f.Snaps)
+	if fork != nil {
+		for _, s := range streams {
+			p.checkObjects(ctx, s, span)
+		}
+		p.Evidence = append(p.Evidence, fmt.Sprintf("%v: %s", errNotCompared, fork))
+		return p.Proof
+	}
+
 	for _, s := range streams {
-		p.proveStream(ctx, s, changes.Span{First: wanted[0].First, Last: last.Last})
+		p.proveStream(ctx, s, span)
 	}
 	if last.Last == changes.Newest && p.Damage == nil && p.Unknown == nil {
 		if reach, end := p.listed.Reach(last.from).Revision, p.listed.End(snap.Line, f.Snaps).Last; reach < end {

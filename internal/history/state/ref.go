@@ -15,16 +15,17 @@ import (
 type Ref struct {
 	Name     string // "latest", or the first characters of the ID of a backup or a line
 	Revision int64  // with a Name: in the history of this backup
+	Branch   string // with both: which history, if two writers have continued the backup
 	Moment   time.Time
 }
 
 const latest = "latest"
 
 // refForm matches every Ref except moments.
-var refForm = regexp.MustCompile(`^(?:(latest|[bl][0-9a-z]*)|(?:(b[0-9a-z]+)@)?([0-9]+))?$`)
+var refForm = regexp.MustCompile(`^(?:(latest|[bl][0-9a-z]*)|(?:(b[0-9a-z]+)@)?([0-9]+)(?:\.([0-9a-f]{8}))?)?$`)
 
-// ParseRef reads "latest", an ID, a revision, ID@REVISION, or a moment as [ParseTime] does. Empty means "latest". The
-// error is a [catalog.ErrReference].
+// ParseRef reads "latest", an ID, a revision, ID@REVISION[.BRANCH], or a moment as [ParseTime] does. Empty means
+// "latest". The error is a [catalog.ErrReference].
 func ParseRef(text string, now time.Time) (Ref, error) {
 	parts := refForm.FindStringSubmatch(strings.TrimSpace(text))
 	if parts == nil {
@@ -44,7 +45,16 @@ func ParseRef(text string, now time.Time) (Ref, error) {
 	if revision == 0 && parts[2] != "" {
 		return Ref{}, badRef("%s: the first revision is 1", text)
 	}
-	return Ref{Name: parts[2], Revision: revision}, nil
+	if parts[4] != "" && parts[2] == "" {
+		return Ref{}, badRef("%s: a revision is a whole number", text)
+	}
+	return Ref{Name: parts[2], Revision: revision, Branch: parts[4]}, nil
+}
+
+// namesHistoryOf reports whether the point that was found for r can be of only one history.
+func (r Ref) namesHistoryOf(p Point) bool {
+	isInNamedBackup := r.Name != "" && strings.HasPrefix(p.ID, r.Name) && p.Chain == nil
+	return isInNamedBackup || r.Branch != ""
 }
 
 // String returns the form that [catalog.Find] reads.

@@ -95,6 +95,7 @@ func (f *Finder) Resolve(ctx context.Context, r Request) (p Point, err error) {
 	}
 	if err == nil {
 		p, err = f.admit(r, ref, p)
+		err = cmp.Or(f.refuseTwoWriters(ctx, r, ref, p), err)
 	}
 	return p, cmp.Or(context.Cause(ctx), err)
 }
@@ -165,10 +166,16 @@ func (f *Finder) named(ctx context.Context, r Request, ref Ref) (Point, error) {
 		return f.extend(ctx, p, changes.Newest)
 	case err != nil || ref.Revision == 0:
 		return p, err
+	case ref.Branch != "" && ref.Revision > p.Revision:
+		return f.onBranch(ctx, p.Source, ref)
 	}
 	switch p, err = f.extend(ctx, p, ref.Revision); {
 	case err != nil, p.Chain != nil && p.Revision == ref.Revision:
 		return p, err
+	case p.Branch != "" && (r.Replaces || r.Writes): // the other writer may have the revision
+		if err := f.refuseTwoWriters(ctx, r, ref, p); err != nil {
+			return p, err
+		}
 	case p.Break.Why != "" && (r.Replaces || r.Writes):
 		return p, agents.Refusal{What: p.Break.Why, Risk: "an earlier state lacks what was written after it"}.Offering(
 			p.Offer().Losing("what was written after it"))

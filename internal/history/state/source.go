@@ -36,6 +36,7 @@ type Source struct {
 	Backup   catalog.Snapshot      // with KindStore
 	Manifest *catalog.Manifest     // with KindStore: what the database must contain
 	Chain    *changes.Chain        // the captured changes up to Last, which Manifest does not describe; or nil
+	Branch   string                // which of several histories Chain is, or ""; see [changes.Chain.Branch]
 	Member   *cluster.MemberStatus // with KindCluster
 	Split    string                // with KindCluster: a note if the members have different data, or ""
 	Follows  *catalog.Manifest     // a backup for [dbfile.Report.CompareHistory], or nil

@@ -31,6 +31,13 @@ func (f *Finder) Summarize(ctx context.Context) holdings.Summary {
 	if err != nil {
 		return facts
 	}
+
+	// A later backup can be that of the other cluster.
+	fork := f.FindFork(ctx)
+	if fork != nil && fork.Base.ID != "" {
+		latest = fork.Base
+	}
+
 	facts.Latest = &lineage.Backup{ID: latest.ID, Line: latest.Line, Time: latest.Time, Revision: latest.Revision}
 	if m, err := f.Backups.Manifest(ctx, latest); err == nil {
 		*facts.Latest = lineage.BackupOf(m)

@@ -41,6 +41,7 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	defer finder.Close()
 	c.Facts.Stores, c.Facts.Hold = finder.Summarize(ctx), health.HoldFact(f.stored.Holds)
 	f.running = t.compareWithStores(ctx, repo, c)
+	f.fork = findFork(ctx, finder, f.running.history)
 
 	// Report what does not fit, and run the searches that make sense for this cluster.
 	v := judgeBackups(f)
@@ -101,6 +102,9 @@ func (c *Result) addBackupVerdict(f backupFacts, v backupVerdict) {
 		c.warn(health.Stores, identity.RequireLines(f.lines, f.stored.Snapshots).Error())
 	}
 
+	if f.fork != nil {
+		c.add(health.DescribeFork(c.Cluster, f.fork))
+	}
 	if len(v.unconfirmed) > 0 {
 		c.add(describeUnconfirmed(c.Cluster, v.unconfirmed))
 	}

@@ -6,6 +6,7 @@ package check
 import (
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -15,7 +16,8 @@ type backupFacts struct {
 	lines    []catalog.Line // the records of the cluster's histories; each backup belongs to one
 	linesErr error
 	running  runningFacts
-	hasSpool bool // captured changes can be downloaded
+	fork     *changes.Fork // nil without a second writer
+	hasSpool bool          // captured changes can be downloaded
 }
 
 // runningFacts are what the members have answered.
@@ -74,11 +76,11 @@ func judgeBackups(f backupFacts) backupVerdict {
 	isOneCluster := f.running.clusterIDs <= 1 && len(v.mixedUp) == 0
 	v.trustsMemberList = isOneCluster
 
-	// A cluster that went back, and a run that has not ended, are problems of their own. They explain other data.
+	// A cluster that went back, an unfinished run and a second writer are problems of their own. They explain other data.
 	history := f.running.history
 	wentBack := history.WentBack != ""
 	hasUnfinishedRun := len(f.stored.Holds) > 0
-	if wentBack || hasUnfinishedRun {
+	if wentBack || hasUnfinishedRun || f.fork != nil {
 		return v
 	}
 	v.searchesUnsettled = true

@@ -80,7 +80,10 @@ func (t Target) cover(ctx context.Context, repo *repository.Repository, at head)
 		if hasUsers && c.Revision >= at.Revision {
 			c.Time = at.Time
 		}
-		if at.Time.Sub(c.Time) <= 2*t.Capture+time.Second { // names have whole seconds
+		isRecent := at.Time.Sub(c.Time) <= 2*t.Capture+time.Second // names have whole seconds
+		hasGap := c.listed.End(c.newest.Line, c.backups).Last > c.Revision
+		awaitsBackup := hasGap && time.Since(c.listed.Restarted(c.newest)) < longestWait
+		if isRecent && !awaitsBackup {
 			return c
 		}
 		if c.behind = isLast; isLast || clock.Sleep(ctx, time.Second) != nil {

@@ -40,6 +40,12 @@ func (t Target) AcceptLine(ctx context.Context, id string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
+	result, err := t.acceptAsSole(ctx, repo, id)
+	if result != "" || err != nil {
+		return result, err
+	}
+
 	line, err := findLine(ctx, repo, id)
 	if !line.Unconfirmed() {
 		switch h := t.history(ctx, repo, nil); {
@@ -55,8 +61,14 @@ func (t Target) AcceptLine(ctx context.Context, id string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	result := "line " + id + " is confirmed as a history of " + t.Name
-	if err = repo.AcceptLine(ctx, line); err != nil && !errors.Is(err, repository.ErrNoStore) {
+	return t.confirm(ctx, repo, line)
+}
+
+// confirm stores the confirmation of a line, and returns the result for a person.
+func (t Target) confirm(ctx context.Context, repo *repository.Repository, line catalog.Line) (string, error) {
+	result := "line " + line.Line + " is confirmed as a history of " + t.Name
+	err := repo.AcceptLine(ctx, line)
+	if err != nil && !errors.Is(err, repository.ErrNoStore) {
 		err = fmt.Errorf("%w: %s, but not in every store: %w", ErrPartly, result, err)
 	}
 	return result, err

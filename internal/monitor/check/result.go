@@ -156,7 +156,7 @@ func DescribeMembers(all []Member, serving health.Serving) string {
 func (c *Result) Critical() (problems []Entry) {
 	for _, p := range c.Problems {
 		isOfStores := slices.Contains([]string{health.RPO, health.Stores, health.Tampered, health.Capture, health.Agents,
-			health.NotReady}, p.Name)
+			health.NotReady, health.TwoWriters}, p.Name)
 		if p.Name == health.Access || p.Severity == problem.Critical && !isOfStores {
 			problems = append(problems, p)
 		}

@@ -33,6 +33,7 @@ var runbookSections = map[string]string{
 	"corrupt":           "corrupt",
 	"diverged":          "members-have-different-data",
 	"went_back":         "the-cluster-went-back",
+	"two_writers":       "two-machines-store-different-changes",
 	"database_size":     "the-database-is-near-its-quota",
 	"certificate":       "a-certificate-expires",
 	"not_watched":       "a-cluster-is-not-watched",

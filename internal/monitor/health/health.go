@@ -32,6 +32,7 @@ const (
 	Diverged      = "diverged"        // members with the same raft entries have other data
 	WentBack      = "went_back"       // the cluster lacks what its latest backup has
 	MissingWrites = "missing_writes"  // the cluster lacks stored writes that a restore did not see
+	TwoWriters    = "two_writers"     // another cluster stores its changes under this name
 	Capture       = "capture"         // changes are not stored
 	CaptureGap    = "capture_gap"     // recent revisions cannot be restored, despite capture
 	Files         = "files"           // the newest backup lacks configured files, or a key of Kubernetes
@@ -62,7 +63,7 @@ const (
 // Names are the names of all problems.
 var Names = []string{
 	Quorum, Access, MemberDown, Unasked, Mixed, NoSpace, Corrupt, Database, Fragmentation, Lag, Clock, Certificate,
-	Leaders, Rebuilt, Diverged, WentBack, Tampered, SlowDisk, DiskFull, Deletion, MissingWrites,
+	Leaders, Rebuilt, Diverged, WentBack, TwoWriters, Tampered, SlowDisk, DiskFull, Deletion, MissingWrites,
 	RPO, BadBackup, Unlocked, Unverified, DrillAge, ReadinessAge, Stores, Held, Unproven, Agents, Capture, CaptureGap,
 	Files, NotReady,
 }

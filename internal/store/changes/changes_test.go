@@ -141,7 +141,9 @@ func TestOverlapMustBeEqual(t *testing.T) {
 		f := newFixture(t, time.Second)
 		f.put("a", 2, 4, f.segment(2, 4, ""))
 		f.put("a", first, 6, f.segment(first, 6, "of a fork"))
-		if _, err := f.read(f.list(), 2); !errors.Is(err, ErrForeign) {
+		c, err := f.read(f.list(), 2)
+		endsBefore := err == nil && c.Last == 4 && c.Broken != nil
+		if !endsBefore && !errors.Is(err, ErrForeign) {
 			t.Errorf("from %d: %v", first, err)
 		}
 	}

@@ -169,7 +169,7 @@ func (r Retention) Apply(ctx context.Context, dryRun bool) (e Expired, err error
 		}
 		for _, group := range groups(kept, s.End().Last) {
 			failure := r.Archive.joinListed(ctx, s, group)
-			if errors.Is(failure, errUnsigned) || errors.Is(failure, storage.ErrArchived) {
+			if errors.Is(failure, errUnsigned) || errors.Is(failure, errClash) || errors.Is(failure, storage.ErrArchived) {
 				continue
 			}
 			if succeeded("joined", failure) {

@@ -29,6 +29,8 @@ type Chain struct {
 	// Behind reports that changes after that place can be read, or may be when a store answers.
 	Behind bool
 	Failed bool // one of its objects has failed a verification
+	// IsBranch reports that the stream also has another history in these revisions.
+	IsBranch bool
 
 	archive  *Archive
 	file     File
@@ -68,9 +70,19 @@ type download struct {
 	err    error
 }
 
-// Fetch copies as much of a span as it can to an empty file, from any store that has it. It needs no identity. The
-// caller checks whether ctx has ended.
+// Fetch copies as much of a span as it can to an empty file, from any store that has it. It needs no identity. Of
+// several [Archive.Branches] it returns that of this machine, or else the longest. The caller checks whether ctx has
+// ended.
 func (a *Archive) Fetch(ctx context.Context, s *Stream, want Span, file File) *Chain {
+	branches := a.Branches(ctx, s, want, file)
+	if len(branches) == 1 {
+		return branches[0]
+	}
+	return branches[max(0, slices.IndexFunc(branches, (*Chain).IsOwn))]
+}
+
+// fetchByRevisions returns a chain of segments whose revisions fit. Only [Chain.Rows] compares their contents.
+func (a *Archive) fetchByRevisions(ctx context.Context, s *Stream, want Span, file File) *Chain {
 	c := &Chain{Span: Span{want.First, want.First - 1}, Stream: s, archive: a, file: file, read: map[Object]*download{}}
 	want.Last = min(want.Last, s.End().Last)
 	if c.follow(ctx, s.Objects, want.Last); errors.Is(c.Broken, fs.ErrNotExist) { // it may have been joined

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -58,6 +59,11 @@ func (a *Archive) join(ctx context.Context, s *Stream, group []Object) error {
 	if objectlock.Is(ctx, store.Store, s.Key(group[len(group)-1].Label)) {
 		return storage.ErrLocked
 	}
+	for _, o := range part.contested() {
+		if err := a.refuseClash(ctx, s, o); err != nil {
+			return err
+		}
+	}
 	// Without the right to delete, each run would add a copy. This mark does not exist.
 	if err := store.Delete(ctx, s.Key(group[len(group)-1].Label)+failedSuffix); err != nil {
 		return err
@@ -69,11 +75,33 @@ func (a *Archive) join(ctx context.Context, s *Stream, group []Object) error {
 	return a.remove(ctx, s, slices.DeleteFunc(slices.Clone(group), func(o Object) bool { return o.Label == joined.Label }))
 }
 
+// errClash means that neither of two objects can replace the other, because they may be of two writers.
+var errClash = errors.New("a revision is in two different segments")
+
+// refuseClash returns errClash for such objects, or another error if that is unknown. It needs no identity.
+func (a *Archive) refuseClash(ctx context.Context, s *Stream, o overlap) error {
+	var segments [2][]segment
+	for i := range o {
+		intact, err := a.Signed().get(ctx, s, o[i], io.Discard, 0)
+		if err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, errUnsigned) {
+			return err
+		}
+		segments[i] = intact
+	}
+
+	for _, g := range segments[0] {
+		if slices.ContainsFunc(segments[1], g.clashes) {
+			return errClash
+		}
+	}
+	return nil
+}
+
 // transfer stores the segments with a span as one object, and reads it back.
 func (a *Archive) transfer(ctx context.Context, s *Stream, span Span, to Store) (o Object, err error) {
 	good := *s
 	good.Objects = slices.DeleteFunc(slices.Clone(s.Objects), func(o Object) bool { return o.Failed })
-	c := a.Fetch(ctx, &good, span, &memoryFile{})
+	c := a.fetchByRevisions(ctx, &good, span, &memoryFile{})
 	for source, d := range c.read {
 		if errors.Is(d.err, ErrDamaged) {
 			_ = a.Mark(ctx, s, source, true) // without the right, verify marks it
@@ -155,11 +183,43 @@ func (r Retention) Copy(ctx context.Context, store string, dryRun bool) (copied 
 				return copied, err
 			}
 		}
+		if !dryRun {
+			err = errors.Join(err, r.Archive.copyClashing(ctx, s, kept, store))
+		}
 		if marked > 0 { // anyone can write a mark
 			err = errors.Join(err, fmt.Errorf("%w (objects: %d); verify --all removes wrong marks", ErrMarked, marked))
 		}
 	}
 	return copied, err
+}
+
+// copyClashing copies the objects of two writers one by one, so that a store gets both histories.
+func (a *Archive) copyClashing(ctx context.Context, s *Stream, objects []Object, store string) error {
+	part := *s
+	part.Objects = objects
+	overlaps := part.contested()
+	if len(overlaps) == 0 {
+		return nil
+	}
+
+	has := map[Label]bool{}
+	for _, o := range s.In(store).Objects {
+		has[o.Label] = true
+	}
+	for _, pair := range overlaps {
+		lacking := slices.DeleteFunc(slices.Clone(pair[:]), func(o Object) bool { return has[o.Label] || o.Failed })
+		if len(lacking) == 0 || !errors.Is(a.refuseClash(ctx, s, pair), errClash) {
+			continue
+		}
+
+		for _, o := range lacking {
+			part.Objects, has[o.Label] = []Object{o}, true
+			if err := a.copy(ctx, &part, o.Span, store); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // copy copies a span to a store, in the place of the failed objects within it. They stay if the store refuses that.

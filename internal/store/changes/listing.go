@@ -48,7 +48,7 @@ func (l Listing) IsOfCluster(s *Stream, b catalog.Snapshot) bool {
 
 // MayInclude reports whether a backup is a state of a stream that has not ended.
 func (l Listing) MayInclude(s *Stream, b catalog.Snapshot) bool {
-	return !b.Time.Before(s.Began) && b.Encrypted == s.Encrypted && l.IsOfCluster(s, b)
+	return !b.Time.Before(s.Began) && b.Encrypted == s.Encrypted && l.IsOfCluster(s, b) && !l.HasLeft(s, b.Line)
 }
 
 // Includes reports whether a backup is a state of a stream: it was taken from the same cluster while the stream
@@ -120,6 +120,22 @@ func (l Listing) Reach(b catalog.Snapshot) catalog.Moment {
 		return streams[0].Reach(from)
 	}
 	return from
+}
+
+// Restarted returns when the newest stream began, if that was too late to continue a backup; or else zero. Capture then
+// takes another backup, which can reach the stores after the first changes.
+func (l Listing) Restarted(b catalog.Snapshot) time.Time {
+	if len(l.Streams) == 0 {
+		return time.Time{}
+	}
+
+	// A backup from the very start of a stream can end before the stream's first revision.
+	s := l.Streams[len(l.Streams)-1]
+	beginsLater := len(s.Objects) > 0 && s.Objects[0].First > b.Revision+1
+	if s.Began.After(b.Time) || beginsLater {
+		return s.Began
+	}
+	return time.Time{}
 }
 
 // Ref returns how a person names a backup together with the changes after it.

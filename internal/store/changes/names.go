@@ -39,6 +39,8 @@ func (s Span) String() string {
 // continues reports whether the span has the revision after this one.
 func (s Span) continues(revision int64) bool { return s.First <= revision+1 && revision < s.Last }
 
+func (s Span) overlaps(other Span) bool { return s.First <= other.Last && other.First <= s.Last }
+
 // IsWithin reports whether another span has all revisions of this one.
 func (s Span) IsWithin(other Span) bool { return other.First <= s.First && s.Last <= other.Last }
 

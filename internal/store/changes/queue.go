@@ -2,11 +2,14 @@ package changes
 
 import (
 	"context"
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/file"
 )
 
@@ -21,6 +24,35 @@ const queuePrefix = "capture-" // of its directory
 // QueueIn returns the queue of a cluster in a spool directory.
 func QueueIn(spoolDir, cluster string) Queue {
 	return Queue(filepath.Join(spoolDir, queuePrefix+cluster))
+}
+
+// NoteFile returns the file in which capture notes its [Position].
+func (q Queue) NoteFile() string { return string(q) + ".json" }
+
+// A Position is how far the capture with one spool has come.
+type Position struct {
+	Stream  string // empty if a new one must begin
+	Last    int64  // the last revision that the disk or a store has taken; 0 in the note of an earlier version
+	LastTag string
+	Machine string // empty in the note of an earlier version
+}
+
+// readPosition returns a zero value if this machine has no note that can be read.
+func (q Queue) readPosition() (p Position) {
+	if q == "" {
+		return p
+	}
+	note, err := os.OpenFile(q.NoteFile(), os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return p
+	}
+	defer note.Close()
+
+	if json.NewDecoder(note).Decode(&p) != nil {
+		return Position{}
+	}
+	p.Machine = safetext.Line(p.Machine)
+	return p
 }
 
 // MoveAdvice ends each message that suggests another spool directory. It is empty without a queue.

@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"filippo.io/age"
 
 	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -36,30 +38,56 @@ type Row struct {
 // Rows calls each for all rows in their order, and returns the TTLs of leases by their ids. before is the [Digest] of
 // the revision before the chain, or "" if that is unknown.
 func (c *Chain) Rows(ctx context.Context, before string, each func(Row) error) (ttls map[int64]int64, err error) {
-	var ids []age.Identity
-	if c.Stream.Encrypted {
-		if ids, err = c.archive.Identities(); err != nil {
-			return nil, err
-		}
+	d, err := c.newDecoder()
+	if err != nil {
+		return nil, err
 	}
-	var opener seal.Opener
-	d := decoder{body: bufio.NewReaderSize(nil, 64<<10), digest: before, ttls: map[int64]int64{}, each: each}
+
+	d.digest, d.each = before, each
 	first := c.First
 	for _, g := range c.segments {
-		if err = opener.Begin(io.NewSectionReader(c.file, g.body, g.end-g.body), ids, c.Stream.Encrypted); err == nil {
-			d.body.Reset(opener)
-			err = d.decode(g.First, Span{first, min(g.Last, c.Last)})
-		}
-		if err = errors.Join(err, context.Cause(ctx)); err != nil {
-			return nil, fmt.Errorf("the captured changes of %s: %w", g.Span, err)
+		if err := c.decode(ctx, d, g, Span{first, min(g.Last, c.Last)}); err != nil {
+			return nil, err
 		}
 		first = g.Last + 1
 	}
 	return d.ttls, nil
 }
 
+func (c *Chain) newDecoder() (d *decoder, err error) {
+	d = &decoder{body: bufio.NewReaderSize(nil, 64<<10), ttls: map[int64]int64{}}
+	if c.Stream.Encrypted {
+		d.ids, err = c.archive.Identities()
+	}
+	return d, err
+}
+
+// decode passes the wanted rows of a segment to the decoder.
+func (c *Chain) decode(ctx context.Context, d *decoder, g segment, want Span) error {
+	err := d.opener.Begin(io.NewSectionReader(c.file, g.body, g.end-g.body), d.ids, c.Stream.Encrypted)
+	if err == nil {
+		d.body.Reset(d.opener)
+		err = d.decode(g.First, want)
+	}
+	if err = errors.Join(err, context.Cause(ctx)); err != nil {
+		return fmt.Errorf("the captured changes of %s: %w", g.Span, err)
+	}
+	return nil
+}
+
+// An origin is what a segment states before its rows. Both fields can be empty.
+type origin struct{ before, writer string }
+
+func (o origin) machine() string {
+	_, name, _ := strings.Cut(o.writer, " ")
+	return safetext.Line(name)
+}
+
 // A decoder reads the bodies of segments.
 type decoder struct {
+	ids    []age.Identity
+	opener seal.Opener
+	origin origin // of the last segment
 	body   *bufio.Reader
 	data   []byte
 	digest string // of the last revision that each has got
@@ -71,6 +99,7 @@ type decoder struct {
 func (d *decoder) decode(first int64, want Span) error {
 	var before, last Digest
 	stated, at := "", Receipt{Revision: first - 1}
+	d.origin = origin{}
 	for {
 		kind, err := d.next()
 		switch {
@@ -83,6 +112,9 @@ func (d *decoder) decode(first int64, want Span) error {
 		switch kind {
 		case recordBefore:
 			stated = string(d.data)
+			d.origin.before = stated
+		case recordWriter:
+			d.origin.writer = string(d.data)
 		case recordLease:
 			id, ttl := d.pair()
 			d.ttls[id] = max(ttl, d.ttls[id])

@@ -3,6 +3,7 @@ package changes
 import (
 	"bufio"
 	"bytes"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -22,6 +23,7 @@ import (
 // The kinds of records in the body of a segment. Each has its kind, its length as a uvarint, and its bytes.
 const (
 	recordBefore   = 'B' // the [Digest] of the revision before the first one; empty if it is unknown
+	recordWriter   = 'W' // a random id of the process that has captured it, a space, and the name of its machine
 	recordRevision = 'R' // begins a revision: its number, and the time of its receipt in Unix milliseconds
 	recordLate     = 'r' // the same for a revision that was written earlier
 	recordPut      = 'P' // a row of etcd's database
@@ -60,7 +62,9 @@ func (d Digest) Sum() string {
 type Writer struct {
 	Recipients []age.Recipient
 	Trust      *trust.Guard // signs; can be nil
+	Machine    string
 
+	id      string
 	body    *bytes.Buffer
 	sum     hash.Hash
 	sealer  seal.Sealer
@@ -73,6 +77,11 @@ func (w *Writer) Begin(before string) {
 	w.body, w.sum = new(bytes.Buffer), sha256.New()
 	w.err = w.sealer.Begin(io.MultiWriter(w.body, w.sum), w.Recipients)
 	w.record(recordBefore, []byte(before))
+
+	if w.id == "" {
+		w.id = rand.Text()[:8]
+	}
+	w.record(recordWriter, []byte(w.id+" "+w.Machine))
 }
 
 // Revision begins the rows of a revision.

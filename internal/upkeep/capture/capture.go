@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
@@ -36,6 +37,7 @@ type Options struct {
 	Connect    func() (*cluster.Client, error)
 	Repository *repository.Repository
 	Queue      changes.Queue
+	Machine    string // its name is stored with the changes
 	// Listed signals that the stores were just listed, so that the guard can use the same answers.
 	Listed <-chan struct{}
 	// Backup takes a backup, and returns when that has ended in any way. It returns false if another one is under way.
@@ -68,6 +70,8 @@ type capture struct {
 	huge       int64     // a revision that is too large to be read, or 0
 	compared   time.Time // when the members last had the same data
 
+	left atomic.Pointer[changes.Stream] // a stream that must end, because no new backup belongs to it
+
 	mu       sync.Mutex
 	stream   *changes.Stream // nil until a session has begun one
 	start    int64           // the revision before the stream's first
@@ -97,7 +101,7 @@ func run(ctx context.Context, o Options, q *queue) {
 	}
 	c := &capture{Options: o, archive: o.Repository.Changes(), queue: q, review: make(chan struct{}, 1),
 		watchErr: errNotBegun}
-	c.writer.Recipients, c.writer.Trust = c.archive.Recipients, c.archive.Trust
+	c.writer.Recipients, c.writer.Trust, c.writer.Machine = c.archive.Recipients, c.archive.Trust, o.Machine
 	for _, store := range c.archive.Stores {
 		c.destinations = append(c.destinations, &destination{Store: store, wake: make(chan struct{}, 1)})
 	}

@@ -258,6 +258,29 @@ func TestInterruptions(t *testing.T) {
 				f.t.Errorf("the streams are %v, want two that overlap", s)
 			}
 		},
+		"after a restore, the changes continue a backup that is under way": func(f *fixture) {
+			f.restart(func() { f.id++; f.commitMany(1); f.compacted = f.revision(); f.commitMany(5) })
+			f.expect(2)
+			f.write(1)
+			f.expect(2)
+			if got := f.streams("main")[1].Spans(); !slices.Equal(got, []changes.Span{{First: 8, Last: 13}}) {
+				f.t.Errorf("the cluster was restored at revision 7, and its stream has %v", got)
+			}
+		},
+		"a person has chosen between two writers": func(f *fixture) {
+			line, _, _, err := f.direct.Continue(f.t.Context(),
+				catalog.Seen{ClusterID: f.streams("main")[0].ClusterID, Revision: 2, RaftTerm: 2, Time: time.Now()})
+			f.must(err)
+			line.Sole = true
+			f.must(f.direct.OpenLine(f.t.Context(), line))
+			time.Sleep(reviewTime)
+			f.expect(2)
+			f.write(1)
+			f.expect(2)
+			if s := f.streams("main"); len(s) != 2 {
+				f.t.Errorf("the streams are %v, want a new one", s)
+			}
+		},
 		"the first store hangs":  hanging(0, "offsite"),
 		"the second store hangs": hanging(1, "main"),
 		"a store hangs from the start": func(f *fixture) {

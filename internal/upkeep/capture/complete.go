@@ -25,6 +25,7 @@ type review struct {
 
 	bases    []catalog.Snapshot // the backups that are states of the stream, the oldest first
 	unlisted map[string]error   // by store
+	isLeft   bool               // see [changes.Listing.HasLeft]
 }
 
 // A finding is the state of one store after a review. The zero value means that it is complete.
@@ -47,6 +48,7 @@ func (r *review) listBases(ctx context.Context) {
 	catalog.Mark(backups, lines)
 	for i, l := range slices.Backward(lines) { // the next backup continues the cluster's last line
 		if l.ClusterID == r.stream.ClusterID && l.Source != catalog.LineImport {
+			r.isLeft = changes.Listing{Lines: lines}.HasLeft(r.stream, l.Line) && l.Time.Before(time.Now())
 			lines = lines[i:]
 			break
 		}

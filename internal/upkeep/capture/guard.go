@@ -77,6 +77,11 @@ func (c *capture) reviewStores(ctx context.Context) (limit time.Duration, backup
 		return reviewTime, nil
 	}
 	r.listBases(ctx)
+	if r.isLeft {
+		c.left.Store(r.stream)
+		return urgentTime, nil
+	}
+
 	complete := 0
 	for i, d := range c.destinations {
 		found := r.complete(ctx, d.Name, taken[i])

@@ -18,21 +18,17 @@ import (
 )
 
 // A note lets the next process continue a stream while the stores are away, and without the right to read it. Its
-// lock gives a stream one writer.
+// lock gives a stream one writer on this machine.
 type note struct {
-	Stream     string // empty if a new one must begin
+	changes.Position
 	Secret     string // keeps the tags in the names of objects from revealing values
 	Start      int64  // the revision before the first one
 	StartTag   string
 	Recipients string
-	Last       int64 // the last revision that the disk or a store has taken; 0 in the note of an earlier version
-	LastTag    string
 
 	mu   sync.Mutex // for changes
 	file *os.File   // nil if it cannot be claimed
 }
-
-func noteFile(queue changes.Queue) string { return string(queue) + ".json" }
 
 // tagOf returns the tag for the digest of a revision.
 func tagOf(secret, digest string) string {
@@ -77,9 +73,9 @@ func (n *note) save() {
 // resume takes over the queue and the stream of the last process.
 func (c *capture) resume(ctx context.Context) {
 	var file *os.File
-	err := disk.MkdirAll(filepath.Dir(noteFile(c.Queue)))
+	err := disk.MkdirAll(filepath.Dir(c.Queue.NoteFile()))
 	if err == nil {
-		file, err = flock.File(noteFile(c.Queue))
+		file, err = flock.File(c.Queue.NoteFile())
 	}
 	if err != nil {
 		c.Log.Warn("capture begins with a backup, also after the next restart", "error", err)
@@ -92,7 +88,7 @@ func (c *capture) resume(ctx context.Context) {
 	if json.NewDecoder(file).Decode(&c.note) != nil || c.note.Recipients != recipients {
 		c.note = note{Recipients: recipients}
 	}
-	c.note.file = file
+	c.note.file, c.note.Machine = file, c.Machine
 	if stream := changes.ParseStream(c.note.Stream); stream != nil && c.findEnd(ctx, stream) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -115,9 +111,13 @@ func (c *capture) findEnd(ctx context.Context, stream *changes.Stream) bool {
 			consider(g.Last, g.Tag)
 		}
 	}
-	stored := c.queue.skipStored(ctx, c.archive, c.last)
-	end := stored.Named(stream.Name).End()
-	consider(end.Last, end.Tag)
+
+	// If another object has the last own revision too, the end in the stores can be that of a clone.
+	stored := c.queue.skipStored(ctx, c.archive, c.last-1)
+	listed := stored.Named(stream.Name)
+	if end := listed.End(); c.note.Last == 0 || !listed.IsContestedAt(c.last) {
+		consider(end.Last, end.Tag)
+	}
 	if stored.Err != nil && c.note.Last == 0 {
 		return false
 	}

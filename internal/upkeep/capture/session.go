@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"sort"
 	"sync"
 	"time"
 
@@ -120,6 +121,11 @@ func (s *session) findStart(ctx context.Context) (err error) {
 	if s.own, s.secret = s.stream, s.note.Secret; s.own == nil { // only sessions change these
 		s.own, s.isNew, s.last, s.tag = s.archive.NewStream(id, s.began), true, s.backlog, ""
 		s.secret = rand.Text()
+
+		earlier := changes.ParseStream(s.note.Stream)
+		if earlier != nil && earlier.ClusterID != id {
+			s.last = s.findRestored(ctx)
+		}
 	}
 	switch {
 	case s.own.ClusterID != id:
@@ -141,6 +147,21 @@ func (s *session) findStart(ctx context.Context) (err error) {
 	}
 	s.complete = s.last - 1
 	return err
+}
+
+// findRestored returns the revision at which a restore has opened the cluster, if that is recent, or else the present
+// one. All before it is compacted, so a stream from there continues any backup that is under way.
+func (s *session) findRestored(ctx context.Context) int64 {
+	isReadable := func(revision int64) bool {
+		_, err := s.client.Revision(ctx, s.member.Endpoint, revision)
+		return err == nil
+	}
+
+	oldest := max(1, s.backlog-maxBehind/2)
+	if isReadable(oldest) {
+		return s.backlog
+	}
+	return oldest + int64(sort.Search(int(s.backlog-oldest), func(i int) bool { return isReadable(oldest + int64(i)) }))
 }
 
 var errFarBehind = fmt.Errorf("catching up with more than %d revisions would stall etcd: %w", maxBehind, errBroken)
@@ -227,6 +248,8 @@ func (s *session) compare(p probe) error {
 		s.noteProbe(p)
 	}
 	switch s.silent++; {
+	case s.left.Load() == s.own:
+		return fmt.Errorf("a person has chosen between two writers: %w", errBroken)
 	case s.complete >= s.backlog:
 		s.silent = 0
 	case s.backlog-s.complete > maxBehind+1:

@@ -97,7 +97,7 @@ func (c *capture) upload(ctx context.Context, to *destination, isEnding func() b
 // if the queue is empty.
 func Deliver(ctx context.Context, archive *changes.Archive, dir changes.Queue, log *slog.Logger) error {
 	isUnused := false
-	flock.Sweep(filepath.Dir(noteFile(dir)), filepath.Base(noteFile(dir)), func(string) { isUnused = true })
+	flock.Sweep(filepath.Dir(dir.NoteFile()), filepath.Base(dir.NoteFile()), func(string) { isUnused = true })
 	q, err := newQueue(archive, dir, log)
 	if err != nil || !isUnused {
 		return err

@@ -127,7 +127,7 @@ func (a *App) describeError(err error) string {
 // it stays in the rest.
 func splitRefusals(err error) (refusals []agents.Refusal, rest error) {
 	switch err.(type) { //nolint:errorlint // a wrapped refusal has further text
-	case agents.Refusal, *state.AmbiguityError:
+	case agents.Refusal, *state.AmbiguityError, *state.WritersError:
 		return agents.SplitRefusals(err)
 	}
 
