@@ -19,11 +19,14 @@ var (
 	machineSubjects = subjects(
 		`listen|listener|bind|port`,
 		`tls|x509|certificate`,
-		`flags?|environment variable`,
+		`environment variable`,
 		`out of memory|(allocate|reserve) [a-z ]*memory`,
 		`downgrade|downgraded|(server|cluster|storage|schema) version`, // the program is older than the data
 		`locked`, // by another process
 	)
+	// flagSubject is one of the machine, except in the code that reads the data. Pages and buckets have flags too.
+	flagSubject  = subjects(`flags?`)
+	pageSubject  = subjects(`page \d+`)
 	dataSubjects = subjects(`wal|walpb|raft|snap|snapshot|crc|proto|unmarshal`, `database|backend|bucket|freepages`)
 	// dataCode matches the packages that read the database and the raft log, in a stack.
 	dataCode = regexp.MustCompile(`go\.etcd\.io/(\S*/)?(bbolt|raft|wal|snap|mvcc|backend)[./@]`)
@@ -40,9 +43,9 @@ func subjects(patterns ...string) *regexp.Regexp {
 // because its errors also end the code that reads the data.
 func classify(text, stack string) Fault {
 	switch {
-	case isOfMachine(text):
+	case isOfMachine(text, stack):
 		return Machine
-	case dataSubjects.MatchString(paths.ReplaceAllString(text, " ")), dataCode.MatchString(stack):
+	case dataSubjects.MatchString(paths.ReplaceAllString(text, " ")), isInDataCode(text, stack):
 		return Data
 	case hasError(text, syscall.ENOENT): // of a file that a setting names
 		return Machine
@@ -50,9 +53,18 @@ func classify(text, stack string) Fault {
 	return Unclear
 }
 
-func isOfMachine(text string) bool {
-	return slices.ContainsFunc(machineErrors, func(errno syscall.Errno) bool { return hasError(text, errno) }) ||
-		machineSubjects.MatchString(paths.ReplaceAllString(text, " "))
+func isOfMachine(text, stack string) bool {
+	words := paths.ReplaceAllString(text, " ")
+	namesFlag := flagSubject.MatchString(words) && !isInDataCode(text, stack)
+	return hasMachineError(text) || machineSubjects.MatchString(words) || namesFlag
+}
+
+func isInDataCode(text, stack string) bool {
+	return dataCode.MatchString(stack) || pageSubject.MatchString(text)
+}
+
+func hasMachineError(text string) bool {
+	return slices.ContainsFunc(machineErrors, func(errno syscall.Errno) bool { return hasError(text, errno) })
 }
 
 func hasError(text string, errno syscall.Errno) bool {

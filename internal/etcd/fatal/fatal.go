@@ -1,4 +1,5 @@
-// Package fatal finds out why an etcd has ended, from its output and from what its service manager reports.
+// Package fatal finds out why an etcd has ended, from its output and from what its service manager reports. It
+// also finds what a running etcd has logged about its peers.
 package fatal
 
 import (
@@ -27,6 +28,8 @@ type End struct {
 	Fault Fault  `json:"fault,omitempty"`
 	// IsLate means that the run has served, or may have, so that the next start need not fail.
 	IsLate bool `json:"late,omitempty"`
+	// IsGuess means that the machine is blamed only for a word in Line, so that damaged data may be the cause instead.
+	IsGuess bool `json:"guess,omitempty"`
 }
 
 // An Exit is how a process has ended, according to its service manager.
@@ -87,6 +90,9 @@ func (r Run) End() *End {
 	case words >= 0:
 		last := lines[words]
 		end = End{Line: last.String(), Fault: classify(last.text, last.stack+firstStack(lines[words:]))}
+		isProven := hasMachineError(last.text) || hasError(last.text, syscall.ENOENT) ||
+			slices.ContainsFunc(lines[words:], line.rejectsSettings)
+		end.IsGuess = end.Fault == Machine && !isProven
 	case r.Exit == NoFailure:
 		return nil
 	case begin < 0 && !slices.ContainsFunc(lines, line.isRecord): // what was to run etcd has failed
@@ -100,7 +106,7 @@ func (r Run) End() *End {
 
 // Quote returns the end that another program than etcd has described. Such words prove no fault in the data.
 func Quote(text string) End {
-	if isOfMachine(text) || hasError(text, syscall.ENOENT) {
+	if isOfMachine(text, "") || hasError(text, syscall.ENOENT) {
 		return End{Line: Printable(text), Fault: Machine}
 	}
 	return End{Line: Printable(text)}

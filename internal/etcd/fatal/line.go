@@ -114,5 +114,12 @@ func (l line) isLastWords() bool {
 		return false
 	}
 	return l.level == panicLevel || l.level == fatalLevel || l.level == criticalLevel || l.isOfRuntime() ||
-		l.hasPrefix("failed to verify flags", "error verifying flags")
+		l.failsVerification()
 }
+
+func (l line) failsVerification() bool {
+	return l.hasPrefix("failed to verify flags", "error verifying flags")
+}
+
+// rejectsSettings reports whether etcd ends for its settings, before it has read any data.
+func (l line) rejectsSettings() bool { return l.beginsUsage() || l.failsVerification() }

@@ -35,6 +35,8 @@ func TestEndsOfServers(t *testing.T) {
 			}{
 				{damage: "yes | head -c 65536 >snap/db", says: "invalid database", want: fatal.Data},
 				{damage: "dd if=/dev/zero of=snap/db bs=4096 seek=2 count=99 conv=notrunc", want: fatal.Data},
+				{damage: "for page in $(seq 2 20); do printf w | dd of=snap/db bs=1 seek=$((page*4096+8)) conv=notrunc; done",
+					want: fatal.Data}, // the flags of the pages
 				{damage: "truncate -s 12288 snap/db", want: fatal.Data},
 				{damage: "echo XXXXXXXX | dd of=$(ls wal/*.wal) bs=1 seek=900 conv=notrunc", want: fatal.Data},
 				{flag: "--no-such", says: "not defined: -no-such", want: fatal.Machine},

@@ -98,7 +98,9 @@ func (c *cluster) findObstaclesOf(m Member) (causes []Cause) {
 	if machine.TakenPort != "" && m.Answer != Serves && m.Answer != NoLeader {
 		add(StartFails, "the etcd of "+where+" cannot start: "+machine.TakenPort, c.byHand("remove this cause there"))
 	}
-	if death := c.deathOf(m); death != nil && death.Fault == fatal.Machine && len(causes) == 0 {
+
+	death := c.deathOf(m)
+	if blamesMachine(death, m.Disk) && len(causes) == 0 {
 		step := "remove this cause there"
 		if machine.Running { // its service may wait for minutes before the next attempt
 			step += ", and restart etcd"
@@ -106,6 +108,16 @@ func (c *cluster) findObstaclesOf(m Member) (causes []Cause) {
 		add(StartFails, "the etcd of "+where+" ends at its start: "+death.Line, c.byHand(step))
 	}
 	return causes
+}
+
+// blamesMachine reports whether an end, which can be nil, has its cause in the machine. Damage that was found on the
+// disk outranks a guess from etcd's words.
+func blamesMachine(end *fatal.End, disk Disk) bool {
+	if end == nil || end.Fault != fatal.Machine {
+		return false
+	}
+	isDamaged := disk.State == Read && (disk.IsDamaged() || disk.Log.Damage != "")
+	return !end.IsGuess || !isDamaged
 }
 
 // isOfKubeadm reports whether kubeadm renews the certificate at a path.
