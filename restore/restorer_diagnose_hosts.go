@@ -96,17 +96,18 @@ func (fl *fleet) nameVoters(ctx context.Context, listed []ListedMember) (names [
 }
 
 // addEnds inspects the members again that do not serve, and adds how their etcd has last ended. It may have done so
-// since the first inspection.
+// since the first inspection. If it runs, addEnds adds how it reaches its peers.
 func (fl *fleet) addEnds(ctx context.Context, o *observation) {
 	idle := slices.DeleteFunc(fl.targets(), func(m Placed) bool {
 		_, isReached := o.states[m.Name]
 		return !isReached || slices.Contains(o.healthy, m.ClientURL)
 	})
-	states, _, _ := inspectMembers(ctx, idle, InspectRequest{End: true}) // no answer is unknown
+	states, _, _ := inspectMembers(ctx, idle, InspectRequest{End: true, Peers: true}) // no answer is unknown
 	for name, s := range states {
 		now := o.states[name]
 		now.Active, now.StatusOutput, now.Exits, now.Running, now.Ports = s.Active, s.StatusOutput, s.Exits, s.Running,
 			s.Ports
+		now.Peers = s.Peers
 		if now.LastEnd = s.LastEnd; s.LastEnd != nil {
 			now.LastEnd.Line = fatal.Printable(s.LastEnd.Line)
 		}
@@ -137,8 +138,28 @@ func (fl *fleet) describeMachine(ctx context.Context, o *observation, member Mem
 		m.Settings = append(m.Settings, "its program is etcd "+s.Version+", and its data needs "+minor(disk.Log.Version))
 	}
 	m.ForcesNewCluster = findForceNewCluster(s)
+	m.Peers, m.Lacks = s.Peers, findMissingFile(s, disk)
 	addHostProblems(m, member, s, disk.State)
 	return m
+}
+
+// findMissingFile returns [decide.Machine].Lacks. Files that are only looked for in the wrong place are not missing.
+func findMissingFile(s State, disk diagnosis.Disk) decide.MemberFile {
+	hasOtherSettings := slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.Check == "flags" })
+	if s.Stopped() || s.OtherDir != "" || hasOtherSettings {
+		return ""
+	}
+
+	lacksDatabase := disk.State == diagnosis.NoData || disk.Log.DBMissing
+	hasLog := !s.LastWrite.IsZero()
+	isPlaceProven := len(s.Running) > 0 && s.Flags != nil && s.Flags.Complete
+	switch {
+	case hasLog && lacksDatabase:
+		return decide.DatabaseFile
+	case !hasLog && isPlaceProven && (lacksDatabase || disk.Log.Problem != ""):
+		return decide.LogFiles
+	}
+	return ""
 }
 
 // addHostProblems adds those problems of a host to its machine that a diagnosis needs.

@@ -11,6 +11,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/requorum/requorum/internal/etcd/fatal"
+	"github.com/requorum/requorum/internal/etcd/peers"
 	"github.com/requorum/requorum/internal/etcd/turns"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/k8s/files"
@@ -81,6 +82,8 @@ type InspectRequest struct {
 	Ask bool `json:"ask,omitempty"`
 	// End also reads in the log of the service how etcd has last ended.
 	End bool `json:"end,omitempty"`
+	// Peers also finds out how the running etcd reaches the other members.
+	Peers bool `json:"peers,omitempty"`
 	// Turn asks for nothing but the field of [State] with its name. It may overlap with a start of the member.
 	Turn bool `json:"turn,omitempty"`
 	// File and ControlPlane each ask for nothing but the field of [State] with their name. They also work
@@ -257,6 +260,7 @@ type State struct {
 	Learners []ListedMember `json:"learners,omitempty"`
 	Answer   *HostAnswer    `json:"answer,omitempty"` // with Ask, if etcd runs
 	Turn     turns.Stage    `json:"turn,omitempty"`   // with Turn
+	Peers    *peers.View    `json:"peers,omitempty"`  // with Peers, if etcd runs
 	// These two contain private keys, and are only set on request.
 	File         *files.File   `json:"file,omitempty"`
 	ControlPlane *kubeadm.Host `json:"control_plane,omitempty"`

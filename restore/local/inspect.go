@@ -102,6 +102,9 @@ func (h *Host) inspect(ctx context.Context, p *memberDirs, req restore.InspectRe
 	if req.End {
 		p.inspectEnd(ctx, &s)
 	}
+	if req.Peers {
+		s.Peers = p.inspectPeers(ctx, u)
+	}
 	if req.Ask {
 		s.Answer = p.askQuorum(ctx, u)
 	}

@@ -18,6 +18,9 @@ import (
 type loggingService interface {
 	// lastRun returns the last run that has ended. It is zero if that is unknown.
 	lastRun(ctx context.Context) endedRun
+
+	// presentOutput returns the last lines of the etcd that runs, or nil if they are unknown.
+	presentOutput(ctx context.Context) []string
 }
 
 // An endedRun is a run of etcd that has ended.

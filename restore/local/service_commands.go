@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/hosts/launch"
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -44,11 +45,28 @@ var redirection = regexp.MustCompile(`>\s*['"]?(/[^\s'";&|]+)`)
 
 // lastRun reads the output of the start command, the files that it is redirected to, and etcd's own log files.
 func (c commands) lastRun(ctx context.Context) endedRun {
+	return c.readLogFiles(c.forecast(ctx), c.outputFiles()...)
+}
+
+// presentOutput reads the file that was written last.
+func (c commands) presentOutput(context.Context) []string {
+	var newest endedRun
+	for _, path := range c.outputFiles() {
+		run := readLogFile(procs.FindKeeper(path), path)
+		if run.ended.After(newest.ended) {
+			newest = run
+		}
+	}
+	return newest.Output
+}
+
+// outputFiles returns the files that can have the output of the start command.
+func (c commands) outputFiles() []string {
 	files := []string{c.logPath("start")}
 	for _, found := range redirection.FindAllStringSubmatch(c.expandStart(), -1) {
 		files = append(files, found[1])
 	}
-	return c.readLogFiles(c.forecast(ctx), files...)
+	return files
 }
 
 // expandStart returns the start command on one line, with the values of requorum's own variables.

@@ -102,6 +102,16 @@ func (d dockerContainer) lastRun(ctx context.Context) endedRun {
 	return endedRun{Run: d.engine.LastRun(ctx, c), ended: c.State.FinishedAt}
 }
 
+func (d dockerContainer) presentOutput(ctx context.Context) []string {
+	ctx, cancel := d.bound(ctx)
+	defer cancel()
+	c, _, err := d.inspect(ctx)
+	if err != nil {
+		return nil
+	}
+	return d.engine.LastRun(ctx, c).Output
+}
+
 // isJustRestarted reports whether a container runs for a moment between two crashes, or may. Docker shows how a run has
 // ended only until the next one begins.
 func isJustRestarted(c docker.Container) bool {

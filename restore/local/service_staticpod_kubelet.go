@@ -163,16 +163,7 @@ func (s staticPod) countExits(ctx context.Context, logs string) (exits int, log 
 	if err != nil || p.Etcd() == nil {
 		return 0, ""
 	}
-	dir := filepath.Join(logs, cmp.Or(p.Metadata.Namespace, "default")+"_"+p.Metadata.Name)
-	files, _ := filepath.Glob(filepath.Join(globQuote(dir)+"-*", globQuote(p.Etcd().Name), "*.log")) // it is quoted
-	var newest time.Time
-	for _, file := range files {
-		restarts, err := strconv.Atoi(strings.TrimSuffix(filepath.Base(file), ".log"))
-		// An empty log is that of a container that is about to start.
-		if info, serr := os.Stat(file); err == nil && serr == nil && info.Size() > 0 && !info.ModTime().Before(newest) {
-			exits, log, newest = restarts+1, file, info.ModTime()
-		}
-	}
+	exits, log = findNewestLog(p, logs)
 	if runs, err := s.runs(p); runs || err != nil {
 		return 0, ""
 	}
@@ -182,13 +173,42 @@ func (s staticPod) countExits(ctx context.Context, logs string) (exits int, log 
 	return exits, log
 }
 
+// findNewestLog returns how often the pod's etcd was started, and its last log below logs, or "".
+func findNewestLog(p staticpod.Pod, logs string) (starts int, log string) {
+	dir := filepath.Join(logs, cmp.Or(p.Metadata.Namespace, "default")+"_"+p.Metadata.Name)
+	files, _ := filepath.Glob(filepath.Join(globQuote(dir)+"-*", globQuote(p.Etcd().Name), "*.log")) // it is quoted
+	var newest time.Time
+	for _, file := range files {
+		restarts, err := strconv.Atoi(strings.TrimSuffix(filepath.Base(file), ".log"))
+		// An empty log is that of a container that is about to start.
+		if info, serr := os.Stat(file); err == nil && serr == nil && info.Size() > 0 && !info.ModTime().Before(newest) {
+			starts, log, newest = restarts+1, file, info.ModTime()
+		}
+	}
+	return starts, log
+}
+
 var _ loggingService = staticPod{}
 
 func (s staticPod) lastRun(ctx context.Context) endedRun { return s.readLastRun(ctx, podLogs) }
 
-// readLastRun reads the last log below logs, unless etcd runs. Each line has a time, a stream, a tag and the text.
+func (s staticPod) presentOutput(context.Context) []string {
+	p, err := staticpod.Read(s.manifest)
+	if err != nil || p.Etcd() == nil {
+		return nil
+	}
+	_, log := findNewestLog(p, podLogs)
+	return readPodLog(log).Output
+}
+
+// readLastRun reads the last log below logs, unless etcd runs.
 func (s staticPod) readLastRun(ctx context.Context, logs string) endedRun {
 	_, log := s.countExits(ctx, logs)
+	return readPodLog(log)
+}
+
+// readPodLog reads the log of a container, unless its path is "". Each line has a time, a stream, a tag and the text.
+func readPodLog(log string) endedRun {
 	if log == "" {
 		return endedRun{}
 	}

@@ -34,6 +34,19 @@ func (s systemd) lastRun(ctx context.Context) endedRun {
 	return runs[len(runs)-1].endedRun
 }
 
+func (s systemd) presentOutput(ctx context.Context) []string {
+	p, err := s.show(ctx, "Id")
+	if err != nil {
+		return nil
+	}
+
+	runs := parseRuns(systemctl.ReadJournal(ctx, cmp.Or(p.Get("Id"), s.unit), fatal.MaxLines))
+	if len(runs) == 0 {
+		return nil
+	}
+	return runs[len(runs)-1].Output
+}
+
 // A journalEntry is a line of a unit's process, or one of systemd about the unit.
 type journalEntry struct {
 	Message  string `json:"MESSAGE"`

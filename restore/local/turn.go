@@ -37,15 +37,10 @@ func (p *memberDirs) inspectTurn(ctx context.Context) turns.Stage {
 // lacksCorruptCheck reports whether settings, which can be nil, prove that etcd has no initial corruption check.
 func lacksCorruptCheck(f *restore.Flags) bool { return f != nil && f.Complete && !f.CorruptCheck }
 
-// keepsPeersWaiting reports whether the peer port is closed, or accepts a request without an answer. It presents
-// etcd's certificate for peers, because etcd rejects any other one before it serves.
+// keepsPeersWaiting reports whether the peer port is closed, or accepts a request without an answer.
 func (p *memberDirs) keepsPeersWaiting(ctx context.Context, flags *restore.Flags, user procs.Account) bool {
-	peerPair := flags.KeyPairs[max(0, len(flags.KeyPairs)-1):] // it is listed last
 	return slices.ContainsFunc(p.localPeerURLs(flags), func(u string) bool {
-		response, err := get(ctx, u+"/version", clientConfigs(u, user, peerPair)[0])
-		if err == nil {
-			_ = response.Body.Close() // that there is one is the answer
-		}
+		err := askAsPeer(ctx, u, flags, user)
 		return errors.Is(err, syscall.ECONNREFUSED) || os.IsTimeout(err)
 	})
 }

@@ -2,6 +2,7 @@ package decide
 
 import (
 	"github.com/requorum/requorum/internal/etcd/fatal"
+	"github.com/requorum/requorum/internal/etcd/peers"
 	"github.com/requorum/requorum/internal/text/advice"
 )
 
@@ -40,7 +41,19 @@ type Machine struct {
 	Status   string     // of its service
 	Start    string     // what a person does to start its etcd, or "" if that is unknown
 	WasAt    string     // the peer URL that its own data has for it, if the configured one leads elsewhere
+
+	Peers *peers.View // nil unless its etcd runs, and does not serve
+	Lacks MemberFile  // what the data dir lacks although its etcd runs there, or ""
 }
+
+// A MemberFile is a part of a data dir that etcd needs for a start.
+type MemberFile string
+
+// The parts.
+const (
+	DatabaseFile MemberFile = "database"
+	LogFiles     MemberFile = "log" // whether the database exists or not
+)
 
 // An OpenRun is a run that the hosts remember as unfinished.
 type OpenRun struct {

@@ -39,6 +39,9 @@ const (
 	Settings     Kind = "settings"
 	SlowDisk     Kind = "slow_disk"
 	StartFails   Kind = "start_fails"
+	Hangs        Kind = "hangs"
+	PeersCut     Kind = "peers_unreachable"
+	FilesDeleted Kind = "files_deleted"
 	Unknown      Kind = "unknown"
 )
 
@@ -102,6 +105,8 @@ var rules = []rule{
 	{(*cluster).findTwoClusters, true},
 	{(*cluster).findGoneBack, true},
 	{(*cluster).findDivergence, true},
+
+	{(*cluster).findDeletedFiles, false},
 
 	// etcd adds a member only while the others run, and a replacement is proven by a write.
 	{(*cluster).findStopped, false},

@@ -23,7 +23,7 @@ var update = flag.Bool("update", false, "rewrite the causes in testdata")
 
 // Each scenario is a section with facts, and one with the causes that follow from them.
 func TestScenarios(t *testing.T) {
-	for _, name := range []string{"outages", "doubts", "unseen", "runs", "starts"} {
+	for _, name := range []string{"outages", "doubts", "unseen", "runs", "starts", "running"} {
 		path := "testdata/" + name + ".txt"
 		archive, err := txtar.ParseFile(path)
 		if err != nil {

@@ -157,6 +157,11 @@ func (c *cluster) explain(v voter) Cause {
 		return Cause{Kind: StartFails, What: c.describeUnknown(v), Remedy: new(replace.onlyIf("its data is the cause")),
 			Otherwise: c.byHand("see the log of its etcd, and remove the cause")}
 	}
+
+	isolation := c.explainIsolation(v)
+	if isolation != nil {
+		return *isolation
+	}
 	return Cause{Kind: Unknown, What: c.describeUnknown(v),
 		Otherwise: append(c.byHand("restart its etcd if that hangs, or else see its log, and remove the cause"),
 			replace.onlyIf("its data is the cause").Choice())}

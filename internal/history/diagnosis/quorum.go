@@ -342,6 +342,11 @@ func (c *cluster) describeLoss() Cause {
 			Remedy:    new(restore.onlyIf("their data is the cause")),
 			Otherwise: c.byHand("see the logs of etcd, and remove the cause")}
 	default:
+		isolation := c.explainIsolation(c.voters...)
+		if isolation != nil {
+			isolation.What = "no quorum was found: " + isolation.What
+			return *isolation
+		}
 		return Cause{Kind: Unknown, What: "no quorum was found, although most disks look whole: " + what,
 			Otherwise: append(c.byHand("see in etcd's logs why the members do not find each other"),
 				restore.onlyIf("their data is the cause").Choice())}

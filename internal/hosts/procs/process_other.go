@@ -33,6 +33,10 @@ func BootID() string { return "" }
 // StartTime returns the start of a process in clock ticks since boot, or "".
 func StartTime(int) string { return "" }
 
+func Age(int) time.Duration { return 0 }
+
+func IsSuspended(int) bool { return false }
+
 // IsAlive reports whether a process exists. A process that has ended and waits for its parent does not count.
 func IsAlive(pid int) bool {
 	return !errors.Is(syscall.Kill(pid, 0), syscall.ESRCH)

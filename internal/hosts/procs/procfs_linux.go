@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -45,6 +46,23 @@ func IsAlive(pid int) bool {
 	}
 	fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
 	return len(fields) == 0 || (fields[0] != "Z" && fields[0] != "X")
+}
+
+// Age returns how long ago a process was started, or 0 if that is unknown.
+func Age(pid int) time.Duration {
+	const tick = 10 * time.Millisecond // USER_HZ
+	var now unix.Timespec
+	ticks, err := strconv.ParseInt(StartTime(pid), 10, 64)
+	if err != nil || unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) != nil {
+		return 0
+	}
+	return time.Duration(now.Nano()) - time.Duration(ticks)*tick
+}
+
+// IsSuspended reports whether a signal such as SIGSTOP keeps a process from running.
+func IsSuspended(pid int) bool {
+	b, _ := readProc(pid, "stat") // a process that has ended is not suspended
+	return bytes.HasPrefix(b[bytes.LastIndexByte(b, ')')+1:], []byte(" T "))
 }
 
 // isChild reports whether this process has started the one with this pid.

@@ -31,10 +31,20 @@ func (t template) findLastEnd(ctx context.Context) *fatal.End {
 	if ended.Text("reason") == "OOMKilled" {
 		run.Exit = fatal.OutOfMemory
 	}
-	query := url.Values{"container": {container}, "previous": {strconv.FormatBool(isPrevious)},
-		"tailLines": {strconv.Itoa(fatal.MaxLines)}}
-	if log, err := t.api.GetText(ctx, t.pathOf("pods", t.pod)+"/log?"+query.Encode()); err == nil && log != "" {
-		run.Output = fatal.Lines(log)
+	output := t.readLog(ctx, url.Values{"previous": {strconv.FormatBool(isPrevious)}})
+	if output != nil {
+		run.Output = output
 	}
 	return run.End()
+}
+
+// readLog returns the last lines of etcd's container, or nil if they cannot be read. It adds to the query.
+func (t template) readLog(ctx context.Context, query url.Values) []string {
+	query.Set("container", t.container.Text("name"))
+	query.Set("tailLines", strconv.Itoa(fatal.MaxLines))
+	log, err := t.api.GetText(ctx, t.pathOf("pods", t.pod)+"/log?"+query.Encode())
+	if err != nil || log == "" {
+		return nil
+	}
+	return fatal.Lines(log)
 }

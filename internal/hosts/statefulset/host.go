@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"net/url"
 	"path"
 	"slices"
 	"sync"
@@ -122,6 +123,9 @@ func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore
 	}
 	if req.End && err == nil {
 		s.LastEnd = t.findLastEnd(ctx)
+	}
+	if s.Peers != nil {
+		s.Peers.AddLog(t.readLog(ctx, url.Values{}))
 	}
 	if s.Host = h.pod; req.Deep && err == nil {
 		s.Problems = slices.Concat(s.Problems, t.problems(), t.missingRights(ctx))

@@ -159,6 +159,8 @@ func (j *judgement) causesAbout(member string) (causes []diagnosis.Cause) {
 var ofServingMembers = map[diagnosis.Kind]string{
 	diagnosis.DiskFull: DiskFull, // it serves until its log file ends
 	diagnosis.Settings: NotReady,
+
+	diagnosis.FilesDeleted: NotReady,
 }
 
 // machines adds the causes on the machines of members that serve.

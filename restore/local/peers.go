@@ -1,0 +1,109 @@
+package local
+
+import (
+	"context"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcd/peers"
+	"github.com/requorum/requorum/internal/hosts/procs"
+	"github.com/requorum/requorum/restore"
+)
+
+// longestStart is how long etcd may take to read its data.
+const longestStart = 5 * time.Minute
+
+// inspectPeers returns how the member's etcd reaches the other voters, or nil unless it runs.
+func (p *memberDirs) inspectPeers(ctx context.Context, use placeUse) *peers.View {
+	if len(use.processes) == 0 {
+		return nil
+	}
+	view := p.readStoredPeers()
+	sharesMachine := !p.member.ServiceProperties().SharesOnlyVolume
+
+	// A connection from here shows nothing about an etcd with a network of its own. Only its log does.
+	sharesNetwork := sharesMachine && !use.hasOwnPorts
+	var dialing sync.WaitGroup
+	if sharesNetwork {
+		for i := range view.Links {
+			link := &view.Links[i]
+			dialing.Go(func() { link.IsOpen, link.Failure = peers.Dial(ctx, link.URLs) })
+		}
+	}
+
+	flags, user, err := p.findListeners(ctx, use.processes)
+	if err == nil {
+		view.Listen = flags.ListenPeer
+		view.IsListening, view.IsSilent = p.probeOwnPort(ctx, flags, user)
+	}
+	dialing.Wait()
+
+	// The kernel also knows a port that a firewall hides, and one whose queue a suspended process has let run full.
+	isPeerPort := func(port restore.Port) bool { return port.URL == p.member.PeerURL }
+	view.IsListening = view.IsListening || slices.ContainsFunc(use.ports, isPeerPort)
+	for _, process := range use.processes {
+		if sharesMachine && procs.IsEtcd(process.Command) {
+			isSuspended := procs.IsSuspended(process.PID)
+			view.IsSilent = view.IsSilent || isSuspended
+			view.IsPastStart = isSuspended || procs.Age(process.PID) > longestStart
+		}
+	}
+
+	if service, keepsOutput := p.service().(loggingService); keepsOutput {
+		view.AddLog(service.presentOutput(ctx))
+	}
+	if err == nil {
+		for _, path := range flags.LogFiles {
+			view.AddLog(readLogFile(user, path).Output)
+		}
+	}
+	return view
+}
+
+// readStoredPeers returns a view with the URLs in the member's database, if that can be read.
+func (p *memberDirs) readStoredPeers() *peers.View {
+	view := &peers.View{URL: p.member.PeerURL}
+	if p.checkDB(p.unitDir()) != nil {
+		return view
+	}
+
+	voters, _ := readMembers(p.dbPath(p.unitDir()))
+	for _, voter := range voters {
+		if voter.Name == p.member.Name {
+			view.Stored = voter.PeerURLs
+		} else {
+			view.Links = append(view.Links, peers.Link{Name: voter.Name, ID: voter.ID, URLs: voter.PeerURLs})
+		}
+	}
+	return view
+}
+
+// probeOwnPort reports whether the member's peer port accepts a connection, and then leaves a request unanswered.
+func (p *memberDirs) probeOwnPort(ctx context.Context, flags *restore.Flags,
+	user procs.Account) (isOpen, isSilent bool) {
+	urls := p.localPeerURLs(flags)
+	if len(urls) == 0 {
+		return false, false
+	}
+	isOpen, _ = peers.Dial(ctx, urls[:1])
+	if !isOpen {
+		return false, false
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
+	defer cancel()
+	return true, os.IsTimeout(askAsPeer(ctx, urls[0], flags, user))
+}
+
+// askAsPeer returns nil if the member's own peer URL gives any answer. It presents etcd's certificate for peers,
+// because etcd rejects any other one before it serves.
+func askAsPeer(ctx context.Context, u string, flags *restore.Flags, user procs.Account) error {
+	peerPair := flags.KeyPairs[max(0, len(flags.KeyPairs)-1):] // it is listed last
+	response, err := get(ctx, u+"/version", clientConfigs(u, user, peerPair)[0])
+	if err == nil {
+		_ = response.Body.Close() // that there is one is the answer
+	}
+	return err
+}
