@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/history/deletion"
 	"github.com/requorum/requorum/internal/history/holdings"
 	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
@@ -105,6 +106,7 @@ func (r *backupRun) describe(source *clusterState, m cluster.MemberStatus, stora
 func describeFile(m *catalog.Manifest, r dbfile.Report) {
 	m.CompactRevision, m.HashKV = r.CompactRevision, catalog.HashKV(r.HashKV)
 	m.Keys, m.LeasedKeys, m.Rows, m.Leases = r.Keys, r.Index.Leased(), r.Rows, r.Leases
+	m.TransientKeys = new(r.TransientKeys)
 	m.LeaseHash, m.AuthHash, m.AuthEnabled = r.LeaseHash, r.AuthHash, r.AuthEnabled
 	m.Census, m.AuthRevision, m.RaftIndex = r.Census, r.AuthRevision, r.ConsistentIndex
 	hash := safetext.Hash(r.HashKV.Hash, r.HashKV.Revision, r.HashKV.CompactRevision)
@@ -177,11 +179,13 @@ func (r *backupRun) gapSince(last catalog.Snapshot, source *clusterState, snaps 
 }
 
 // compareKeys alerts if the cluster has lost more than half of its keys since the last backup, which can be nil.
-func (r *backupRun) compareKeys(ctx context.Context, last *catalog.Manifest, keys int64) {
-	if last != nil && keys < last.Keys/2 {
+// Keys that come and go are no reason.
+func (r *backupRun) compareKeys(ctx context.Context, last *catalog.Manifest, m catalog.Manifest) {
+	isHalved := last != nil && m.Keys < last.Keys/2
+	if isHalved && lineage.BackupOf(*last).HasTwice(m.Keys, m.LeasedKeys, m.TransientKeys) {
 		r.alert(fmt.Sprintf("the cluster has %d keys, fewer than half of the %d in the last backup, %s of %s: "+
 			"if that was not intended, protect that backup: %s",
-			keys, last.Keys, last.ID, last.Time.Format(time.RFC3339), advice.Mention(ctx, "keep", r.Cluster, last.ID)))
+			m.Keys, last.Keys, last.ID, last.Time.Format(time.RFC3339), advice.Mention(ctx, "keep", r.Cluster, last.ID)))
 	}
 }
 

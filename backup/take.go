@@ -230,7 +230,7 @@ func (r *backupRun) streamAndCheck(ctx context.Context, source *clusterState, m 
 	}
 	facts = r.readFacts(ctx, report)
 	facts.Files = r.readFiles(ctx, &manifest, report)
-	r.compareKeys(ctx, previous, manifest.Keys)
+	r.compareKeys(ctx, previous, manifest)
 	manifest.Moments = r.joinMoments(source, previous, manifest)
 	db := deletion.Database{File: spool.file, Trimmed: new(spool.writer.Layout()), Report: report}
 	r.noteDeletions(ctx, source, db, &manifest, &facts)

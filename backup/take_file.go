@@ -74,7 +74,7 @@ func (r *backupRun) backUpFile(ctx context.Context) (Result, error) {
 	manifest.Moments = r.joinMoments(source, f.previous, manifest)
 	facts := r.readFacts(ctx, f.report)
 	facts.Files = r.readFiles(ctx, &manifest, f.report)
-	r.compareKeys(ctx, f.previous, manifest.Keys)
+	r.compareKeys(ctx, f.previous, manifest)
 	if !source.newLine {
 		r.noteDeletions(ctx, source, deletion.Database{File: f.file, Report: f.report}, &manifest, &facts)
 	}

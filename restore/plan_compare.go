@@ -50,7 +50,8 @@ func (pl *planner) compareWithKnown(ctx context.Context, plan *Plan, g *groundwo
 
 // gatherFacts compares the database of the source with the newest state that can be read. A failure is a fact, too.
 func (c comparison) gatherFacts(ctx context.Context, plan *Plan, db *state.Database) *decide.Comparison {
-	found := &decide.Comparison{Keys: db.State.Keys, LeasedKeys: db.State.Index.Leased()}
+	found := &decide.Comparison{Keys: db.State.Keys, LeasedKeys: db.State.Index.Leased(),
+		TransientKeys: db.State.TransientKeys}
 	found.BackupFork, found.BackupID = c.compareWithLatest(ctx, db.Whole)
 	known, err := c.findKnown(ctx, db.Whole)
 	found.Against, found.Disk, found.ForkedDisk = known.name, known.disk, known.forked

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/deletion"
 	"github.com/requorum/requorum/internal/history/identity"
@@ -129,6 +130,20 @@ func (ga *gatherer) addLatest(ctx context.Context, g *groundwork, latest *databa
 		stores.Unseen = append(stores.Unseen, ga.describeAlternative(ctx, g, s))
 	}
 	stores.Earlier = ga.archive.findUnlike(ctx, earlier, *stores.Latest)
+	ga.addAcknowledged(ctx, g)
+}
+
+// addAcknowledged adds the deletions that were acknowledged since the earlier backups. These backups can be older than
+// the day that addDeletion searches.
+func (ga *gatherer) addAcknowledged(ctx context.Context, g *groundwork) {
+	records, hasRecords := ga.backupRepository().(deletion.Records)
+	earlier := g.facts.Stores.Earlier
+	if !hasRecords || len(earlier) == 0 {
+		return
+	}
+
+	oldest := earlier[len(earlier)-1]
+	g.facts.Acknowledged = deletion.ReadAcknowledged(ctx, records, oldest.Line, oldest.Time)
 }
 
 // addAmbiguity adds the states that --at can mean.
@@ -266,26 +281,26 @@ func (ga *gatherer) addDeletion(ctx context.Context, g *groundwork) {
 	finder := ga.archive.newFinder(g.history, "")
 	found, err := deletion.Find(ctx, finder, repo, current.Line, cmp.Or(g.src.latest, g.src).from)
 	g.deletions, g.deletionErr, g.facts.Deletion = found, err, found.Open()
-	g.facts.Acknowledged = found.Acknowledged()
+	g.facts.Acknowledged = max(g.facts.Acknowledged, found.Acknowledged())
 	if g.o.servedRevision() == 0 || ga.Elsewhere != nil || g.facts.Cluster.WentBack != nil {
 		return
 	}
 	if keys, err := ga.fleet.countKeys(ctx, g.o.healthy[0]); err == nil { // else only the comparison can find out
 		g.facts.Deletion, g.facts.Cluster.Missing = found.CompareRunning(keys)
-		g.facts.Cluster.Keys = keys
+		g.facts.Cluster.Keys = keys.All
 	}
 }
 
 // countKeys counts the keys of a member that serves.
-func (fl *fleet) countKeys(ctx context.Context, endpoint string) (int64, error) {
+func (fl *fleet) countKeys(ctx context.Context, endpoint string) (cluster.KeyCount, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	c, err := fl.Connect([]string{endpoint})
 	if err != nil {
-		return 0, err
+		return cluster.KeyCount{}, err
 	}
 	defer func() { _ = c.Close() }() // only reads
-	return c.CountKeys(ctx, endpoint)
+	return c.CountKeysByKind(ctx, endpoint)
 }
 
 // continueDeletion follows the keys from the end of the stores to the newest known state.

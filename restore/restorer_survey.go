@@ -384,6 +384,10 @@ func (s *survey) addChecks() {
 			if !s.hasFailed(readiness.Data, found.Check) { // one choice answers all rivals
 				s.add(readiness.Data, found.Offering(s.adviseTwoLines()...))
 			}
+		case f.Rule == "shrunk-backup":
+			upToLatest := decide.Deletion{Last: s.g.facts.Stores.Latest.Revision}
+			s.add(readiness.Data, found.Offering(advice.Run("restore", s.Cluster).With(advice.Switch("--dry-run")),
+				upToLatest.Acknowledge(request)))
 		case f.Rule != "unread-voter":
 			s.add(readiness.Data, found.Offering(advice.Run("restore", s.Cluster).With(advice.Switch("--dry-run"))))
 		case !s.hasFailed(readiness.Hosts, readiness.MembersCheck): // else it repeats that check

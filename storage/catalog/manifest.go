@@ -114,6 +114,10 @@ type Manifest struct {
 	AuthHash        string `json:"auth_hash,omitempty"`
 	AuthEnabled     bool   `json:"auth_enabled,omitempty"`
 
+	// TransientKeys is the number of the Jobs and pods of Kubernetes among Keys. It is nil in manifests of earlier
+	// versions.
+	TransientKeys *int64 `json:"transient_keys,omitempty"`
+
 	// These three show whether a later state continues this one. Manifests of earlier versions lack them.
 	RaftIndex    uint64 `json:"raft_index,omitempty"`
 	AuthRevision uint64 `json:"auth_revision,omitempty"`

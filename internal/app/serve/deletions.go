@@ -17,12 +17,12 @@ const (
 )
 
 // A keyCounter returns the number of keys that the cluster has at the time of the call.
-type keyCounter func() (int64, error)
+type keyCounter func() (cluster.KeyCount, error)
 
 // A deletionWatch finds mass deletions by the rules of check. Those read the stores, so it applies them only at its
 // start, after the number of keys has fallen, and while a deletion is open.
 type deletionWatch struct {
-	count  func(ctx context.Context, endpoint string) (int64, error)
+	count  func(ctx context.Context, endpoint string) (cluster.KeyCount, error)
 	search func(context.Context, []cluster.MemberStatus, keyCounter) ([]health.Finding, error)
 	// interval is the time between two counts, and half of that between two searches for an open or undecided deletion.
 	interval time.Duration
@@ -36,7 +36,7 @@ type deletionWatch struct {
 }
 
 func (c clusterWork) newDeletionWatch(client *cluster.Client) *deletionWatch {
-	return &deletionWatch{count: client.CountKeys, interval: min(countInterval, 5*c.interval),
+	return &deletionWatch{count: client.CountKeysByKind, interval: min(countInterval, 5*c.interval),
 		search: func(ctx context.Context, statuses []cluster.MemberStatus, count keyCounter) ([]health.Finding, error) {
 			return c.Check.FindDeletion(ctx, c.Repository, statuses, count)
 		}}
@@ -58,16 +58,16 @@ func (d *deletionWatch) update(ctx context.Context, o health.Observation) []heal
 	ctx, cancel := context.WithTimeout(ctx, searchPatience)
 	defer cancel()
 	d.countedAt = o.Time
-	count := func() (int64, error) { return d.count(ctx, newest.Endpoint) }
+	count := func() (cluster.KeyCount, error) { return d.count(ctx, newest.Endpoint) }
 	keys, err := count()
 	if err != nil { // such as for a user who may not read all keys; check names that
 		d.searchedAt = o.Time
 		return d.open
 	}
-	d.revision, d.peak = newest.Revision, max(d.peak, keys)
-	if isRepeated || deletion.MayBeMass(d.peak, keys) {
+	d.revision, d.peak = newest.Revision, max(d.peak, keys.All)
+	if isRepeated || deletion.MayBeMass(d.peak, keys.All) {
 		found, err := d.search(ctx, o.Statuses, count)
-		if d.searchedAt, d.peak, d.isDecided = o.Time, keys, err == nil; d.isDecided {
+		if d.searchedAt, d.peak, d.isDecided = o.Time, keys.All, err == nil; d.isDecided {
 			d.open = found
 		}
 	}

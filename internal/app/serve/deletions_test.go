@@ -15,14 +15,14 @@ func TestDeletionWatch(t *testing.T) {
 	var isAway, hasSearched bool
 	d := deletionWatch{
 		interval: countInterval,
-		count:    func(context.Context, string) (int64, error) { return keys, nil },
+		count:    func(context.Context, string) (cluster.KeyCount, error) { return cluster.KeyCount{All: keys}, nil },
 		search: func(_ context.Context, _ []cluster.MemberStatus, count keyCounter) ([]health.Finding, error) {
 			keys += writtenMeanwhile
 			counted, _ := count()
 			switch hasSearched = true; {
 			case isAway:
 				return nil, errors.New("no store answers")
-			case counted < 500:
+			case counted.All < 500:
 				return make([]health.Finding, 1), nil
 			}
 			return nil, nil

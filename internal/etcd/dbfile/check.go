@@ -233,7 +233,7 @@ func (c *checker) walk(p *pages) (Report, []lease, error) {
 	r.HashKV = HashKV{Hash: s.hashKV(), CompactRevision: r.CompactRevision, Revision: r.Revision}
 	r.Census, r.OtherKeys = s.census.Encode(r.Revision), s.otherKeys && s.earlier.Revision <= r.Revision
 	r.Keys, r.Rows, r.CompactSize = s.keys, s.rows, s.packed.size()
-	r.Tombstones = s.tombstones
+	r.Tombstones, r.TransientKeys = s.tombstones, s.transient
 	r.StorageVersion, r.RaftTerm, r.ConsistentIndex = m.storageVersion, m.term, m.consistentIndex
 	r.Index = &Index{
 		revision: r.Revision, sel: c.opts.Select, keys: s.sortedIndex(), live: s.live, count: s.keys,

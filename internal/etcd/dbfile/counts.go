@@ -155,7 +155,7 @@ func (s *countScan) addPage(_ page, d *countedPage) error {
 
 func (s *countScan) addCount(c Count) {
 	if c.Revision <= s.first.Revision {
-		s.first.Keys = c.Keys
+		s.first.Keys, s.first.Transient = c.Keys, c.Transient
 		return
 	}
 	s.begin()

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/requorum/requorum/internal/etcd/census"
+	"github.com/requorum/requorum/internal/etcd/transient"
 )
 
 // scan reads the key bucket once, from the newest row to the oldest. In this direction, a row contains the current
@@ -37,6 +38,7 @@ type scan struct {
 	newest    rowKey
 	rows      int64
 	keys      int64 // live keys that clients can see: all except the empty key
+	transient int64 // see [Report.TransientKeys]
 	liveCount int64 // live keys, with the empty key
 	live      rowMarks
 	packed    sizeEstimate   // size of the live rows after Prepare
@@ -77,15 +79,16 @@ type scannedPage struct {
 
 type scannedRow struct {
 	rowKey
-	hash     keyHash
-	size     int  // of the key and the value of the row
-	created  bool // the row is version 1 of its key
-	visible  bool // the key is not empty
-	selected bool
-	leased   bool
-	name     uint16 // for a census
-	since    int64  // the create revision
-	cipher   uint32 // see hashEncryptionKey
+	hash      keyHash
+	size      int  // of the key and the value of the row
+	created   bool // the row is version 1 of its key
+	visible   bool // the key is not empty
+	selected  bool
+	leased    bool
+	transient bool
+	name      uint16 // for a census
+	since     int64  // the create revision
+	cipher    uint32 // see hashEncryptionKey
 }
 
 // decodePage decodes a leaf page of the key bucket. It does not change s, and can run at the same time as addPage.
@@ -102,6 +105,7 @@ func (s *scan) decodePage(g page, d *scannedPage) error {
 			rowKey: r, hash: s.seen.hash(kv.key), size: len(k) + len(v), created: kv.version == 1, visible: key != "",
 			selected: s.exact[key] || s.sel.Matches(key), leased: kv.lease != 0,
 			name: census.Name(kv.key), since: kv.create, cipher: hashEncryptionKey(kv.value),
+			transient: kv.lease == 0 && transient.IsKey(kv.key),
 		}
 	}
 	d.all = checksumRows(g, nil)
@@ -140,6 +144,9 @@ func (s *scan) addPage(g page, d *scannedPage) error {
 				s.keys++
 				s.census.Add(r.name, r.since, r.main)
 				s.otherKeys = s.otherKeys || s.earlier != nil && s.earlier.Contradicts(r.name, r.since, r.main)
+			}
+			if r.transient {
+				s.transient++
 			}
 			if r.visible && (r.leased || r.selected) {
 				s.toIndex = append(s.toIndex, i)

@@ -1,12 +1,17 @@
 package dbfile
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/requorum/requorum/internal/etcd/transient"
+)
 
 // A Count is the number of keys without a lease at a revision.
 type Count struct {
-	Revision int64
-	Keys     int64
-	Prefix   string // of the keys that have changed this number in the revision; it is empty, or ends with a slash
+	Revision  int64
+	Keys      int64
+	Transient int64  // of Keys; a [Tally] begins this number at 0
+	Prefix    string // of the keys that have changed this number in the revision; it is empty, or ends with a slash
 }
 
 // A Tally counts the keys without a lease while it gets rows in their order. It remembers the keys that have a lease.
@@ -48,14 +53,19 @@ func (t *Tally) add(r rowKey, kv keyValue, existed bool) {
 	case kv.lease == 0 && isKnown:
 		delete(t.leased, string(kv.key))
 	}
-	switch {
-	case counts == counted:
+	if counts == counted {
 		return
-	case counts:
-		t.count.Keys++
-	default:
-		t.count.Keys--
 	}
+
+	change := int64(-1)
+	if counts {
+		change = 1
+	}
+	t.count.Keys += change
+	if transient.IsKey(kv.key) {
+		t.count.Transient += change
+	}
+
 	if !t.isChanged {
 		t.prefix, t.isChanged = append(t.prefix[:0], kv.key...), true
 	}

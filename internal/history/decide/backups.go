@@ -107,13 +107,13 @@ func findUnseenBackups(f Facts, r Request) (all []Finding) {
 func findShrunkBackup(f Facts, _ Request) []Finding {
 	latest := f.Stores.Latest
 	i := slices.IndexFunc(f.Stores.Earlier, func(b lineage.Backup) bool {
-		return b.HasTwice(latest.Keys, latest.LeasedKeys)
+		return b.HasTwice(latest.Keys, latest.LeasedKeys, latest.TransientKeys) && !f.isAcknowledgedAfter(b)
 	})
 	if i < 0 {
 		return nil
 	}
 	earlier := f.Stores.Earlier[i]
-	states := []candidate{f.ofBackup(earlier.Alone())}
+	states := []candidate{f.ofBackup(earlier.Alone()).onlyIf(mistakeCondition)}
 	for _, later := range append(f.alternativeDisks(), f.ofBackup(*latest)) {
 		states = append(states, later.shrunk())
 	}
@@ -146,7 +146,8 @@ func findSplitOffBackup(f Facts, _ Request) []Finding {
 			catalog.Count(latest.Voters, "member"), earlier, earlier.Voters),
 		Risk: "a member may have been split off with --force-new-cluster, while the others served on; the earlier " +
 			"backup lacks what was written since",
-		states: append(f.alternativeDisks(), f.ofBackup(*latest), f.ofBackup(earlier.Alone())),
+		states: append(f.alternativeDisks(), f.ofBackup(*latest),
+			f.ofBackup(earlier.Alone()).onlyIf("a member was split off by mistake")),
 	}}
 }
 

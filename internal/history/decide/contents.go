@@ -27,18 +27,26 @@ func (f Facts) describeEffect(r Request) string {
 	return fmt.Sprintf("the %s %s", r.Action, f.findEffect().Summary)
 }
 
+// hasShrunkSince reports whether the source has lost most keys of a backup, and no one has called that intended.
+func (f Facts) hasShrunkSince(b lineage.Backup) bool {
+	c := f.Comparison
+	return b.HasTwice(c.Keys, c.LeasedKeys, &c.TransientKeys) && !f.isAcknowledgedAfter(b)
+}
+
 func findShrunkDisk(f Facts, _ Request) []Finding {
 	b, c := f.passedBackup(), f.Comparison
-	if b == nil || !b.HasTwice(c.Keys, c.LeasedKeys) {
+	if b == nil || !f.hasShrunkSince(*b) {
 		return nil
 	}
+
+	fuller := f.ofBackup(*b)
 	if c.BackupFork != effect.ProvenFork && f.Source.Revision >= b.Reach() { // its changes may have the deletion, too
-		b = new(b.Alone())
+		fuller = f.ofBackup(b.Alone()).onlyIf(mistakeCondition)
 	}
 	return []Finding{{
 		What:   fmt.Sprintf("the data of %s has %d keys, the newest backup, %s, had %d", f.Source.ID, c.Keys, b, b.Keys),
 		Risk:   f.describeDeletion(),
-		states: []candidate{f.ofBackup(*b), f.ofSource().shrunk()},
+		states: []candidate{fuller, f.ofSource().shrunk()},
 	}}
 }
 
@@ -92,13 +100,13 @@ func findShrunkChanges(f Facts, _ Request) []Finding {
 		return nil
 	}
 	b, c := f.Source.Backup, f.Comparison
-	if b.Captured == 0 || !b.HasTwice(c.Keys, c.LeasedKeys) {
+	if b.Captured == 0 || !f.hasShrunkSince(*b) {
 		return nil
 	}
 	return []Finding{{
 		What:   fmt.Sprintf("backup %s has %d keys, and %d remain after the captured changes", b, b.Keys, c.Keys),
 		Risk:   f.describeDeletion(),
-		states: []candidate{f.ofBackup(b.Alone()), f.ofSource().shrunk()},
+		states: []candidate{f.ofBackup(b.Alone()).onlyIf(mistakeCondition), f.ofSource().shrunk()},
 	}}
 }
 

@@ -2,13 +2,13 @@ package decide
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/text/advice"
 )
 
-// A Deletion is a mass deletion that is still open. Keys under leases are not counted.
+// A Deletion is a mass deletion that is still open. Leased and transient keys are not counted.
 type Deletion struct {
 	Time    time.Time `json:"time"`    // by when it had happened; zero if that is unknown
 	Deleted int64     `json:"deleted"` // keys
@@ -53,17 +53,20 @@ func (d Deletion) String() string {
 	return text
 }
 
+// mistakeCondition is what a person must know before later writes are given up for deleted keys.
+const mistakeCondition = "the deletion was a mistake"
+
 func (f Facts) ofStateBeforeDeletion() candidate {
 	d := f.Deletion
 	return candidate{flag: advice.At(d.Ref), name: fmt.Sprintf("the %d keys from just before the deletion", d.Of),
-		revision: d.Before, standing: beforeMistake}
+		revision: d.Before, standing: beforeMistake, condition: mistakeCondition}
 }
 
 // withStateBeforeDeletion adds the last state before an open mass deletion, and marks the later ones. In one history,
 // it replaces the earlier ones, unless it lacks most of their keys because of another deletion.
 func (f Facts) withStateBeforeDeletion(r Request, named []candidate, isForked bool) []candidate {
 	if f.Deletion == nil {
-		return f.withoutAcknowledged(named)
+		return named
 	}
 	var states []candidate
 	before := f.ofStateBeforeDeletion()
@@ -76,22 +79,15 @@ func (f Facts) withStateBeforeDeletion(r Request, named []candidate, isForked bo
 		case !isEarlier:
 			states = append(states, c)
 		case c.keys > 2*f.Deletion.Of:
-			states, before = append(states, c.as(beforeMistake)), before.as(ordinary)
+			states, before = append(states, c.as(beforeMistake).onlyIf(mistakeCondition)), before.as(ordinary)
 		}
 	}
 	return append(states, before)
 }
 
-// withoutAcknowledged returns the states, of which none counts as shrunk if a person has acknowledged a deletion after
-// all the fuller ones.
-func (f Facts) withoutAcknowledged(states []candidate) []candidate {
-	if slices.ContainsFunc(states, func(c candidate) bool { return !c.isShrunk && c.revision >= f.Acknowledged }) {
-		return states
-	}
-	for i, c := range states {
-		states[i].isShrunk = c.isShrunk && c.revision < f.Acknowledged
-	}
-	return states
+// isAcknowledgedAfter reports whether a person has called a deletion after a backup intended, and no other one is open.
+func (f Facts) isAcknowledgedAfter(b lineage.Backup) bool {
+	return f.Deletion == nil && f.Acknowledged > b.Revision
 }
 
 // canPutBack reports whether restore-keys is a remedy for this cluster.

@@ -103,7 +103,7 @@ type Source struct {
 
 // A Comparison is what the open database of the source shows, beside the newest state that could be read.
 type Comparison struct {
-	Keys, LeasedKeys int64 // of the source
+	Keys, LeasedKeys, TransientKeys int64 // of the source
 
 	Against  string // the newest state, for a person
 	Disk     string // the member whose disk has that state, or ""

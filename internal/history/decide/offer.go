@@ -31,7 +31,7 @@ type candidate struct {
 	flag     advice.Flag // that names it
 	name     string      // for a person
 	revision int64       // estimated for a disk; 0 if unknown
-	keys     int64       // without a lease, in a backup; else 0
+	keys     int64       // that do not come and go, in a backup; else 0
 	standing standing
 	isShrunk bool // many keys of an earlier state are missing
 	isUnfit  bool // it is empty or damaged, so it is offered only if nothing else is
@@ -45,7 +45,7 @@ type candidate struct {
 
 func (f Facts) ofBackup(b lineage.Backup) candidate {
 	c := candidate{flag: advice.At(b.Ref()), name: "backup " + b.String(), revision: b.Reach(), isUnfit: b.IsBlank(),
-		isForeign: b.Foreign, isUnsigned: b.Unsigned, keys: b.Keys - b.LeasedKeys}
+		isForeign: b.Foreign, isUnsigned: b.Unsigned, keys: b.LastingKeys()}
 	if b.Captured > 0 {
 		c.name = fmt.Sprintf("backup %s with its captured changes", b.ID)
 	}
@@ -89,6 +89,11 @@ func (f Facts) ofSource() candidate {
 
 func (c candidate) as(s standing) candidate {
 	c.standing = s
+	return c
+}
+
+func (c candidate) onlyIf(condition string) candidate {
+	c.condition = condition
 	return c
 }
 
@@ -221,7 +226,7 @@ func (c candidate) choice() advice.Choice {
 	if c.undo != nil {
 		choice.If = "the keys were deleted on purpose, or the clients can start without them"
 		choice.Loses = "the deleted keys until you put them back"
-		choice.Then = &advice.Choice{Command: *c.undo, If: "the deletion was a mistake",
+		choice.Then = &advice.Choice{Command: *c.undo, If: mistakeCondition,
 			Note: "puts the deleted keys back"}
 	} else if c.isShrunk {
 		choice.If, choice.Loses = "the keys were deleted on purpose", "the deleted keys"

@@ -30,8 +30,8 @@ func Acknowledgement(line string, revision int64, by catalog.Acknowledgement) ca
 		User: by.User, Started: by.Time, Detail: detail}
 }
 
-// readAcknowledged returns the highest revision of a line that was acknowledged since a time, or 0.
-func readAcknowledged(ctx context.Context, records Records, line string, since time.Time) (revision int64) {
+// ReadAcknowledged returns the highest revision of a line that was acknowledged since a time, or 0.
+func ReadAcknowledged(ctx context.Context, records Records, line string, since time.Time) (revision int64) {
 	runs, _ := records.RunsOf(ctx, recordKind, since) // without its record, a deletion stays open
 	for _, run := range runs {
 		var a acknowledgement

@@ -31,7 +31,7 @@ func (h *History) chooseChanges(ctx context.Context) (until []int64) {
 	few, many := budget{5_000, 200, 4 << 20}, budget{2_000_000, 5_000, 256 << 20}
 	budgets, first := make([]*budget, newest), h.backups[newest].Last
 	for i := range slices.Backward(budgets) {
-		from, to, b := countOf(h.backups[i]), countOf(h.backups[i+1]), &few
+		from, to, b := h.countOf(h.backups[i]), h.countOf(h.backups[i+1]), &few
 		if isMass(from.Keys-to.Keys, from.Keys) && from.Revision >= h.detector.acknowledged {
 			b = &many
 		}

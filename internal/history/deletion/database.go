@@ -22,23 +22,30 @@ type Database struct {
 }
 
 func (db Database) count() dbfile.Count {
-	return dbfile.Count{Revision: db.Report.Revision, Keys: db.Report.Keys - db.Report.Index.Leased()}
+	return dbfile.Count{Revision: db.Report.Revision, Keys: db.Report.Keys - db.Report.Index.Leased(),
+		Transient: db.Report.TransientKeys}
 }
 
 // mayHaveFall reports whether enough keys were deleted after a revision. Most databases need not be read again.
 func (db Database) mayHaveFall(after int64) bool {
-	return isMass(db.Report.Tombstones.After(after), db.count().Keys)
+	return isMass(db.Report.Tombstones.After(after), db.count().Keys-db.Report.TransientKeys)
 }
 
-// feed passes the later revisions of the database to a detector, and returns the count at which they begin.
-func (db Database) feed(ctx context.Context, d *detector, moments catalog.Moments) (first dbfile.Count, err error) {
-	first.Revision = max(d.revision, db.Report.CompactRevision)
+// feed passes the later revisions of the database to detectors, which must be at the same revision. It returns the
+// count at which these revisions begin.
+func (db Database) feed(ctx context.Context, moments catalog.Moments, detectors ...*detector) (
+	first dbfile.Count, err error) {
+	start := detectors[0].revision
+	first.Revision = max(start, db.Report.CompactRevision)
 	err = dbfile.ReadCounts(ctx, db.File, db.Trimmed, first.Revision, func(c dbfile.Count) {
 		from := c.Revision - 1
 		if c.Revision == first.Revision {
-			first, from = c, d.revision
+			first, from = c, start
 		}
-		d.add(stepTo(c, from, moments))
+		s := stepTo(c, from, moments)
+		for _, d := range detectors {
+			d.add(s)
+		}
 	})
 	return first, err
 }
@@ -61,6 +68,15 @@ type record struct {
 	From  int64  `json:"from"` // the revision at which the search began
 	Keys  int64  `json:"keys"` // at this revision
 	Falls []fall `json:"found,omitempty"`
+
+	// Lasting is the same search without transient keys. It is nil if that has the same result.
+	Lasting *record `json:"lasting,omitempty"`
+}
+
+// recordAfter returns the falls that have ended after a revision. The search has begun at first.
+func (d *detector) recordAfter(revision int64, first dbfile.Count) record {
+	falls := slices.DeleteFunc(slices.Clone(d.falls), func(f fall) bool { return f.Last <= revision })
+	return record{From: first.Revision, Keys: d.counted(first).Keys, Falls: falls}
 }
 
 // Describe returns the mass deletions in the database of a new backup since the last of the earlier backups of its
@@ -82,19 +98,25 @@ func Describe(ctx context.Context, records Records, db Database, earlier catalog
 	for _, b := range earlier {
 		listed = append(listed, momentOf(b))
 	}
-	d.acknowledged = readAcknowledged(ctx, records, last.Line, earlier[0].Time)
-	first, err := db.feed(ctx, &d, moments.Join(listed, d.revision, db.Report.Revision))
+	d.acknowledged = ReadAcknowledged(ctx, records, last.Line, earlier[0].Time)
+	lasting := d
+	lasting.onlyLasting = true
+	first, err := db.feed(ctx, moments.Join(listed, d.revision, db.Report.Revision), &d, &lasting)
 	if err != nil {
 		return nil, "", err
 	}
-	falls := slices.DeleteFunc(d.falls, func(f fall) bool { return f.Last <= last.Revision })
-	for i, f := range falls {
+
+	found, ofLasting := d.recordAfter(last.Revision, first), lasting.recordAfter(last.Revision, first)
+	if found.Keys != ofLasting.Keys || !slices.Equal(found.Falls, ofLasting.Falls) {
+		found.Lasting = &ofLasting
+	}
+	for i, f := range slices.Concat(found.Falls, ofLasting.Falls) {
 		if i == 0 {
 			prefix = f.prefix
 		}
 		prefix = shared(prefix, f.prefix)
 	}
-	numbers, err = json.Marshal(record{From: first.Revision, Keys: first.Keys, Falls: falls})
+	numbers, err = json.Marshal(found)
 	return numbers, printable(prefix), err
 }
 

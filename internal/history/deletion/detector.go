@@ -1,5 +1,5 @@
 // Package deletion finds mass deletions: a quarter fewer keys, and at least 20, within ten minutes. Keys with a lease
-// do not count.
+// do not count. Neither do transient keys, unless a manifest of the history lacks their number.
 //
 // One detector follows the number of keys from revision to revision. A backup runs it on its database, and stores the
 // result ([Describe]). [Find] runs it on these results and on captured changes, and so needs no database.
@@ -64,13 +64,23 @@ func (f fall) missing(keys int64) int64 { return f.Of + f.Others - keys }
 // A detector finds mass deletions in the steps of one history.
 type detector struct {
 	acknowledged int64 // what began before this revision does not count
+	onlyLasting  bool  // transient keys do not count
 
 	revision, keys int64  // after the last step
 	peaks          []peak // in the window, and after the last fall; the highest first
 	falls          []fall // that are not undone; the oldest first
 }
 
+// counted returns a count without the keys that the detector ignores.
+func (d *detector) counted(c dbfile.Count) dbfile.Count {
+	if d.onlyLasting {
+		c.Keys, c.Transient = c.Keys-c.Transient, 0
+	}
+	return c
+}
+
 func (d *detector) add(s step) {
+	s.Count = d.counted(s.Count)
 	before := d.keys
 	d.revision, d.keys = s.Revision, s.Keys
 	if s.from < d.acknowledged {

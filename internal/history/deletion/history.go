@@ -49,7 +49,10 @@ func Find(ctx context.Context, f *state.Finder, repo Repository, line string, fe
 	if len(h.backups) == 0 {
 		return h, err
 	}
-	h.detector.acknowledged = readAcknowledged(ctx, repo, line, h.backups[0].Backup.Time)
+	h.detector.acknowledged = ReadAcknowledged(ctx, repo, line, h.backups[0].Backup.Time)
+	h.detector.onlyLasting = !slices.ContainsFunc(h.backups, func(b *state.Source) bool {
+		return b.Manifest.TransientKeys == nil
+	})
 	wanted := h.chooseChanges(ctx)
 	for i, b := range h.backups {
 		h.addBackup(ctx, b)
@@ -97,7 +100,7 @@ func (h *History) addBackup(ctx context.Context, b *state.Source) {
 			m.LeasedKeys += int64(group.Count)
 		}
 	}
-	end, moments := countOf(b), catalog.Moments{h.stored, momentOf(b.Backup)}
+	end, moments := h.countOf(b), catalog.Moments{h.stored, momentOf(b.Backup)}
 	h.stored = momentOf(b.Backup)
 	var r record
 	switch {
@@ -107,6 +110,9 @@ func (h *History) addBackup(ctx context.Context, b *state.Source) {
 	case json.Unmarshal(m.Deletions, &r) != nil:
 		d.add(stepTo(end, d.revision, moments))
 	default:
+		if d.onlyLasting && r.Lasting != nil {
+			r = *r.Lasting
+		}
 		if r.From > d.revision {
 			d.add(stepTo(dbfile.Count{Revision: r.From, Keys: r.Keys}, d.revision, moments))
 		}
@@ -122,8 +128,13 @@ func (h *History) addBackup(ctx context.Context, b *state.Source) {
 	}
 }
 
-func countOf(backup *state.Source) dbfile.Count {
-	return dbfile.Count{Revision: backup.Last, Keys: backup.Manifest.Keys - backup.Manifest.LeasedKeys}
+func (h *History) countOf(backup *state.Source) dbfile.Count {
+	m := backup.Manifest
+	count := dbfile.Count{Revision: backup.Last, Keys: m.Keys - m.LeasedKeys}
+	if m.TransientKeys != nil {
+		count.Transient = *m.TransientKeys
+	}
+	return h.detector.counted(count)
 }
 
 // Continue returns the history with the later revisions of a database of the same cluster. It returns h after an error,
@@ -139,10 +150,11 @@ func (h *History) Continue(ctx context.Context, db Database) (*History, error) {
 	if len(d.peaks) > 0 {
 		most = d.peaks[0].Keys
 	}
-	if len(d.falls) == 0 && !db.mayHaveFall(d.revision) && !isMass(most-db.count().Keys, most) {
+	if len(d.falls) == 0 && !db.mayHaveFall(d.revision) && !isMass(most-d.counted(db.count()).Keys, most) {
 		return h, nil
 	}
-	first, err := db.feed(ctx, d, catalog.Moments{h.stored})
+	first, err := db.feed(ctx, catalog.Moments{h.stored}, d)
+	first = d.counted(first)
 	if isOther := first.Revision == h.detector.revision && first.Keys != h.detector.keys; isOther || err != nil {
 		return h, err
 	}

@@ -37,6 +37,9 @@ func TestFindInManifests(t *testing.T) {
 	type backups = []catalog.Manifest
 	found := json.RawMessage(`{"from":100,"keys":50,"found":[{"before":150,"last":151,"of":100,"deleted":40}]}`)
 	recorded, damaged := backups{{Keys: 50}, {Keys: 60, Deletions: found}, {Keys: 61}}, catalog.Manifest{Keys: -1}
+	none, jobs := new(int64(0)), new(int64(60))
+	cleanUp := []byte(`{"from":100,"keys":100,"found":[{"before":150,"last":151,"of":100,"deleted":60}],` +
+		`"lasting":{"from":100,"keys":40}}`)
 	const exact, rough = "40 of 100 /a/ at b2@150", "60 of 100  at b1"
 	for name, c := range map[string]struct {
 		backups      backups
@@ -60,6 +63,13 @@ func TestFindInManifests(t *testing.T) {
 		"leased, in facts": {backups: backups{{Keys: 100, Leases: 1}, {Keys: 40}}},
 		"one is damaged":   {backups: backups{{Keys: 100}, damaged, {Keys: 40}}, want: rough},
 		"the newest is":    {backups: backups{{Keys: 100}, {Keys: 40}, damaged}, want: rough, fails: true},
+
+		"Jobs": {backups: backups{{Keys: 100, TransientKeys: jobs}, {Keys: 40, TransientKeys: none}}},
+		"Jobs, recorded": {backups: backups{{Keys: 100, TransientKeys: jobs},
+			{Keys: 40, TransientKeys: none, Deletions: cleanUp}}},
+		"hidden by new Jobs": {backups: backups{{Keys: 100, TransientKeys: none}, {Keys: 100, TransientKeys: jobs}},
+			want: rough},
+		"after an upgrade": {backups: backups{{Keys: 100}, {Keys: 100, TransientKeys: jobs}}},
 	} {
 		s := stores{manifests: map[string]catalog.Manifest{},
 			runs: []catalog.Run{Acknowledgement(c.acknowledged, 151, catalog.Acknowledgement{})}}

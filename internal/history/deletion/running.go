@@ -3,6 +3,8 @@ package deletion
 import (
 	"slices"
 
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/decide"
 )
 
@@ -12,11 +14,12 @@ func MayBeMass(before, now int64) bool { return isMass(before-now, before) }
 // CompareRunning compares the end of the history with the number of keys that the running cluster has, leased ones
 // included. open is the result of [History.Open], unless the keys are back. missing is 0 unless the cluster lacks so
 // many further keys that its next backup will show a mass deletion.
-func (h *History) CompareRunning(keys int64) (open *decide.Deletion, missing int64) {
+func (h *History) CompareRunning(running cluster.KeyCount) (open *decide.Deletion, missing int64) {
 	if len(h.backups) == 0 {
 		return nil, 0
 	}
 	d := h.detector
+	keys := d.counted(dbfile.Count{Keys: running.All, Transient: running.Transient}).Keys
 	if isMass(d.keys-keys, d.keys) && d.acknowledged <= d.revision {
 		missing = d.keys - keys
 	}

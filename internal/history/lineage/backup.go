@@ -21,6 +21,7 @@ type Backup struct {
 	RaftTerm, RaftIndex      uint64
 	AuthHash                 string
 	Keys, LeasedKeys, Leases int64
+	TransientKeys            *int64 // nil if the manifest lacks this number
 	Voters                   int
 
 	Unsigned bool // it needs a valid signature, and has none
@@ -32,7 +33,7 @@ func BackupOf(m catalog.Manifest) Backup {
 	return Backup{
 		ID: m.ID, Line: m.Line, Time: m.Time, Revision: m.Revision,
 		ClusterID: m.ClusterID, RaftTerm: m.RaftTerm, RaftIndex: m.RaftIndex, AuthHash: m.AuthHash,
-		Keys: m.Keys, LeasedKeys: m.LeasedKeys, Leases: int64(m.Leases),
+		Keys: m.Keys, LeasedKeys: m.LeasedKeys, Leases: int64(m.Leases), TransientKeys: m.TransientKeys,
 	}
 }
 
@@ -56,13 +57,25 @@ func (b Backup) Alone() Backup {
 // IsBlank reports whether nothing was ever written to the cluster of the backup. Every other copy contains it.
 func (b Backup) IsBlank() bool { return b.Reach() <= 1 }
 
-// HasTwice reports whether the backup has more than twice the keys of a later state. Leased keys come and go, and do
-// not count if the manifest has their number.
-func (b Backup) HasTwice(keys, leased int64) bool {
-	if b.Leases > 0 && b.LeasedKeys == 0 {
-		leased = 0
+// LastingKeys returns the number of keys that are not known to come and go.
+func (b Backup) LastingKeys() int64 {
+	if b.TransientKeys == nil {
+		return b.Keys - b.LeasedKeys
 	}
-	return (keys-leased)*2 < b.Keys-b.LeasedKeys
+	return b.Keys - b.LeasedKeys - *b.TransientKeys
+}
+
+// HasTwice reports whether the backup has more than twice the keys of a later state. Leased and transient keys come and
+// go, and do not count if their number is known for both.
+func (b Backup) HasTwice(keys, leased int64, transient *int64) bool {
+	later := Backup{Keys: keys, LeasedKeys: leased, TransientKeys: transient}
+	if b.Leases > 0 && b.LeasedKeys == 0 {
+		later.LeasedKeys = 0
+	}
+	if b.TransientKeys == nil || transient == nil {
+		b.TransientKeys, later.TransientKeys = nil, nil
+	}
+	return later.LastingKeys()*2 < b.LastingKeys()
 }
 
 // Outnumbers reports whether the members of a later backup would be no quorum in the cluster of this one.

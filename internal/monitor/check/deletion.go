@@ -22,7 +22,7 @@ var ErrUndecided = errors.New("the stores could not be compared with the cluster
 // FindDeletion returns the problem that [Run] reports of a mass deletion, if any. The cluster must serve, with these
 // members. If captured changes cannot be read, the backups alone count.
 func (t Target) FindDeletion(ctx context.Context, repo *repository.Repository, statuses []cluster.MemberStatus,
-	countKeys func() (int64, error)) ([]health.Finding, error) {
+	countKeys func() (cluster.KeyCount, error)) ([]health.Finding, error) {
 	h := t.history(ctx, repo, statuses)
 	if h.Unknown {
 		return nil, ErrUndecided
@@ -68,7 +68,7 @@ func (t Target) findDeletion(ctx context.Context, repo *repository.Repository, f
 }
 
 // countKeys counts the keys on the healthy member with the highest revision.
-func (t Target) countKeys(ctx context.Context, members []Member) (int64, error) {
+func (t Target) countKeys(ctx context.Context, members []Member) (cluster.KeyCount, error) {
 	var newest Member
 	for _, m := range members {
 		if m.Healthy && m.Revision >= newest.Revision {
@@ -76,12 +76,12 @@ func (t Target) countKeys(ctx context.Context, members []Member) (int64, error) 
 		}
 	}
 	if !newest.Healthy {
-		return 0, errors.New("no member answers")
+		return cluster.KeyCount{}, errors.New("no member answers")
 	}
 	client, err := t.Connect([]string{newest.Endpoint})
 	if err != nil {
-		return 0, err
+		return cluster.KeyCount{}, err
 	}
 	defer client.Close()
-	return client.CountKeys(ctx, newest.Endpoint)
+	return client.CountKeysByKind(ctx, newest.Endpoint)
 }

@@ -1,0 +1,23 @@
+// Package transient names the keys that come and go in ordinary work, although they have no lease: the Jobs and pods of
+// Kubernetes. Their deletion is no sign of a mistake. Manifests store their number, so the list is part of the format.
+package transient
+
+import (
+	"bytes"
+	"slices"
+)
+
+var prefixes = []string{"/registry/jobs/", "/registry/pods/", "/kubernetes.io/jobs/", "/kubernetes.io/pods/"}
+
+// Prefixes returns the prefixes of transient keys.
+func Prefixes() []string { return slices.Clone(prefixes) }
+
+// IsKey reports whether a key has one of these prefixes.
+func IsKey(key []byte) bool {
+	for _, prefix := range prefixes {
+		if bytes.HasPrefix(key, []byte(prefix)) {
+			return true
+		}
+	}
+	return false
+}
