@@ -33,6 +33,7 @@ func (r *call) requestFor(action decide.Action) decide.Request {
 	add(r.OtherCluster, "--other-cluster", "")
 	add(r.DiscardBackups, "--discard-backups", "")
 	add(r.DiscardWrites, "--discard-writes", "")
+	add(r.answers.SetPassword, passwordFlag, "")
 	add(r.PruneUnproven, "--unproven", "")
 	return q
 }

@@ -163,7 +163,7 @@ func offerOtherDisks(failed lineage.Disk, all []lineage.Disk) (choices []advice.
 	hasLog := failed.Unproven
 	for _, d := range lineage.WithoutBlank(all) {
 		choice := advice.Repeat(decide.SurvivorFlag(d.Name)).
-			Keeping("all that is on the disk of " + d.Name).Losing("what only " + failed.Name + " has")
+			Keeping("all that is on the disk of " + d.Name).Losing(decide.LossOfDisk())
 
 		switch {
 		case d.Name == failed.Name:
@@ -181,7 +181,7 @@ func (dr *diskReader) offerOtherSources(ctx context.Context, err error, choices 
 	backups, unlisted := dr.backupRepository().Snapshots(ctx)
 	if unlisted != nil || slices.ContainsFunc(backups, func(s catalog.Snapshot) bool { return !s.Failed() }) {
 		choices = append(choices,
-			advice.Repeat(advice.From("store")).Keeping("the newest backup").Losing("every later write"))
+			advice.Repeat(advice.From("store")).Keeping("the newest backup").Losing(advice.WritesAfter(0)))
 	}
 	if len(choices) == 0 {
 		choices = append(choices, advice.Repeat(advice.From("file:FILE")).OnlyIf("you have a snapshot, as FILE"))

@@ -35,7 +35,7 @@ func findAmbiguousState(f Facts, _ Request) []Finding {
 	found := Finding{What: f.Ambiguity.What, Risk: f.Ambiguity.Risk}
 	byTrust := func(a, b Reading) int { return cmp.Compare(a.trust().rank(), b.trust().rank()) }
 	for _, reading := range slices.SortedStableFunc(slices.Values(f.Ambiguity.Readings), byTrust) {
-		found.answers = append(found.answers, reading.trust().withWaivers(reading.Choice))
+		found.answers = append(found.answers, reading.trust().withWaivers(adoptChoice(reading.Choice)))
 	}
 	return []Finding{found}
 }

@@ -26,7 +26,9 @@ func findUnsigned(f Facts, _ Request) []Finding {
 	for _, c := range found.inAnswers {
 		found.answers = append(found.answers, c.choice())
 	}
-	found.answers = append(found.answers, objection.Offer.Choices...)
+	for _, choice := range objection.Offer.Choices {
+		found.answers = append(found.answers, adoptChoice(choice))
+	}
 	return []Finding{found}
 }
 

@@ -176,7 +176,7 @@ func findUnreachableHosts(f Facts, r Request) []Finding {
 
 	lacksMostHosts := len(hosts) >= lineage.Majority(f.Cluster.Size)
 	if lacksMostHosts && r.Action == Restore && r.Target == nil && !f.Cluster.Serves() {
-		found.otherwise = []advice.Choice{OfferDataDir(advice.Choice{Command: r.restoreOfSameState()})}
+		found.otherwise = []advice.Choice{OfferDataDir(advice.Choice{Command: r.Command("restore")})}
 	}
 	return []Finding{found}
 }

@@ -24,17 +24,6 @@ func OfferInit(cluster string) advice.Choice {
 		Noting("adds the members to the configuration")
 }
 
-// restoreOfSameState returns a restore of the stored state that the request names, without its other flags.
-func (r Request) restoreOfSameState() advice.Command {
-	restore := r.Command("restore")
-	for _, f := range r.Flags {
-		if f.Name == "--at" || f.Name == "--before" {
-			restore = restore.With(f)
-		}
-	}
-	return restore
-}
-
 // OfferStore is [OfferDataDir] for a machine without a configuration.
 func OfferStore() advice.Choice {
 	choice := OfferDataDir(advice.RunGlobal("restore").With(advice.Flag{Name: "--store", Value: "URL"}))

@@ -129,7 +129,7 @@ func findOvertaken(f Facts, r Request) []Finding {
 
 	found, proceed := f.Interim.overtaken(r), advice.Repeat(replaceHealthy(r.Cluster))
 	if r.Action == Rollback {
-		proceed = advice.Repeat(discardWrites.flag()).Losing("the new writes")
+		proceed = advice.Repeat(discardWrites.flag())
 	}
 	found.answers = append(found.answers, proceed)
 	return []Finding{found}

@@ -1,11 +1,11 @@
 package decide
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/requorum/requorum/internal/history/effect"
 	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // This file decides which writes a restore loses. Offers, plans and reports all ask [Installation.Loss].
@@ -139,8 +139,6 @@ func (l Loss) String() string {
 		return notPatronis
 	case l.After.EndOfDisk:
 		return "writes that have not reached this disk"
-	case l.After.Revision > 0:
-		return fmt.Sprint("what was written after revision ", l.After.Revision)
 	}
-	return "what was written after the restored state"
+	return advice.WritesAfter(l.After.Revision)
 }

@@ -167,7 +167,7 @@ func offer(f Facts, r Request, findings ...Finding) *advice.Offer {
 	for i, c := range choices {
 		choices[i] = f.withLostWrites(r, c, slices.Concat(states, inAnswers))
 	}
-	return advice.Of(slices.Concat(instead, choices, otherwise)...)
+	return advice.Of(slices.Concat(f.offerOwnDisks(r, findings), instead, choices, otherwise)...)
 }
 
 // orderStates returns the states to offer, each once. It adds those that no rule names, and that may lose less.

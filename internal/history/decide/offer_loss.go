@@ -11,13 +11,17 @@ import (
 // its own answer costs in addition, such as the watches of the clients.
 
 // withLostWrites returns the choice with the loss of the plan that it leads to, if the choice selects one of the states
-// or replaces a cluster that may serve. Other choices do not decide which writes are lost, and stay as they are.
+// or replaces a cluster that may have taken writes. Other choices do not decide which writes are lost.
 func (f Facts) withLostWrites(r Request, choice advice.Choice, states []candidate) advice.Choice {
 	if !choice.Command.Repeats() {
 		return choice
 	}
 
 	flags := choice.Command.Flags
+	if r.Action == Rollback && slices.Contains(flags, discardWrites.flag()) {
+		return losingFirst(choice, "what was written since the restore")
+	}
+
 	selected := slices.IndexFunc(states, func(c candidate) bool { return slices.Contains(flags, c.flag) })
 	replacesCluster := r.Action == Restore && slices.Contains(flags, replaceHealthy(r.Cluster))
 
@@ -27,7 +31,8 @@ func (f Facts) withLostWrites(r Request, choice advice.Choice, states []candidat
 		source = states[selected].source()
 	case !replacesCluster:
 		return choice
-	case slices.ContainsFunc(flags, advice.Flag.NamesState): // another package has offered this state
+	case slices.ContainsFunc(flags, advice.Flag.NamesState): // another package has offered this state: see adoptChoice
+		return choice
 	case f.Unfinished != nil:
 		source.Revision = f.Unfinished.Revision
 	case f.Source != nil:
@@ -35,7 +40,19 @@ func (f Facts) withLostWrites(r Request, choice advice.Choice, states []candidat
 		choice.Keeps = cmp.Or(choice.Keeps, source.Text)
 	}
 
-	loses := expectedLoss(source).String()
+	return losingFirst(choice, expectedLoss(source).String())
+}
+
+// adoptChoice returns the choice of another package. If that names a state and no loss, it gets the loss of any state.
+func adoptChoice(choice advice.Choice) advice.Choice {
+	if slices.ContainsFunc(choice.Command.Flags, advice.Flag.NamesState) {
+		choice.Loses = cmp.Or(choice.Loses, advice.WritesAfter(0))
+	}
+	return choice
+}
+
+// losingFirst returns the choice with a loss before those that it has.
+func losingFirst(choice advice.Choice, loses string) advice.Choice {
 	if choice.Loses != "" {
 		loses += ", and " + choice.Loses
 	}
@@ -45,6 +62,9 @@ func (f Facts) withLostWrites(r Request, choice advice.Choice, states []candidat
 // expectedLoss returns the loss of a source that no plan has compared yet. Even a cluster that is at the revision of
 // the source can take writes until it is stopped.
 func expectedLoss(s Source) Loss { return Installation{Source: s}.Loss() }
+
+// LossOfDisk returns what an offer of a member's disk loses.
+func LossOfDisk() string { return expectedLoss(Source{Kind: FromDisk}).String() }
 
 // source returns what the loss of the state depends on.
 func (c candidate) source() Source {

@@ -52,6 +52,7 @@ const (
 	discardWrites  answer = "--discard-writes"
 	discardBackups answer = "--discard-backups"
 	unproven       answer = "--unproven"
+	setPassword    answer = "--set-password" // it passes no rule, but changes what is offered
 
 	// These two answer for one member at a time, so their rules count the members that are left.
 	fencedEach  answer = "--fenced MEMBER"

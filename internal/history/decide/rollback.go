@@ -21,7 +21,7 @@ func findDiscardedWrites(f Facts, _ Request) []Finding {
 	return []Finding{{
 		What:    fmt.Sprintf("rolling back run %s discards what clients wrote to the new cluster: %s", u.Run, u.Writes),
 		Risk:    "these writes are lost, and clients must create their leased keys again",
-		answers: allow(discardWrites.flag(), oldDirsState, "what was written since the restore"),
+		answers: allow(discardWrites.flag(), oldDirsState, ""),
 	}}
 }
 

@@ -45,7 +45,7 @@ func (h Continuity) Advice(call advice.Call, name string) string {
 func (h Continuity) OfferRestore(name string) advice.Choice {
 	return advice.Run("restore", name).
 		With(advice.At(changes.RefUpTo(h.Backup, h.Reached)), advice.Flag{Name: "--replace-healthy", Value: name}).
-		Keeping("the stored data").Losing("what only the running cluster has")
+		Keeping("the stored data").Losing(advice.WritesAfter(h.Reached) + ", and what only the running cluster has")
 }
 
 // OfferAccept returns the choice to confirm that the cluster with this name went back on purpose.

@@ -66,7 +66,8 @@ func (f *Finder) admit(r Request, ref Ref, p Point) (Point, error) {
 		return p, agents.Refusal{What: what,
 			Risk: "an intruder may have planted it; it has newer data if a machine of yours took it without a signing key, " +
 				"or with a key that is newer than your copy of the identity file",
-		}.Offering(p.Offer().Losing("what only backup "+b.ID+" has"), trust.OfferUnsigned(advice.At(f.captured.Ref(b))))
+		}.Offering(p.Offer().Losing(advice.WritesAfter(p.Revision)+", and what only backup "+b.ID+" has"),
+			trust.OfferUnsigned(advice.At(f.captured.Ref(b))))
 	}
 	f.say("warning: %s", what)
 	return p, nil

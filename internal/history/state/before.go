@@ -55,7 +55,7 @@ func (f *Finder) before(ctx context.Context, r Request) (Point, error) {
 		p.Note = JoinNotes(c.doubt, p.Note)
 		return p, nil
 	}
-	choices := []advice.Choice{p.Offer().Losing("what was written after it")}
+	choices := []advice.Choice{p.Offer()}
 	if c.in.Kind == KindStore && p.Revision < c.in.Last {
 		choices = slices.Insert(choices, 0, c.in.Whole().Offer().OnlyIf("the mistake came after this backup"))
 	}

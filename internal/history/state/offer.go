@@ -11,12 +11,13 @@ import (
 
 // Offer returns the choice to repeat a call with this state.
 func (p Point) Offer() advice.Choice {
-	return advice.Repeat(advice.At(p.Ref())).Keeping(fmt.Sprintf("revision %d of %s", p.Revision, p.Source))
+	return advice.Repeat(advice.At(p.Ref())).Keeping(fmt.Sprintf("revision %d of %s", p.Revision, p.Source)).
+		Losing(advice.WritesAfter(p.Revision))
 }
 
 // offerRevision returns the choice of a revision in the history of a backup.
 func offerRevision(backup string, revision int64) advice.Choice {
-	return advice.Repeat(advice.At(changes.RefAt(backup, revision)))
+	return advice.Repeat(advice.At(changes.RefAt(backup, revision))).Losing(advice.WritesAfter(revision))
 }
 
 // offerNewBackup returns the choice of a revision that no backup has yet.
@@ -30,7 +31,7 @@ func offerLive(live *Source, revision int64) advice.Choice {
 		return offerNewBackup(revision).Keeping("the history of the running cluster")
 	}
 	return advice.Repeat(live.flag(), advice.At(strconv.FormatInt(revision, 10))).
-		Keeping("the history on the disk of " + live.ID)
+		Keeping("the history on the disk of " + live.ID).Losing(advice.WritesAfter(revision))
 }
 
 // flag returns the flag that names a source on a disk.

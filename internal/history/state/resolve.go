@@ -178,7 +178,7 @@ func (f *Finder) named(ctx context.Context, r Request, ref Ref) (Point, error) {
 		}
 	case p.Break.Why != "" && (r.Replaces || r.Writes):
 		return p, agents.Refusal{What: p.Break.Why, Risk: "an earlier state lacks what was written after it"}.Offering(
-			p.Offer().Losing("what was written after it"))
+			p.Offer())
 	case p.Break.Why != "":
 		return p, fmt.Errorf("%w: %s; give --at %s", catalog.ErrNothingToRestore, p.Break.Why, p.Ref())
 	}

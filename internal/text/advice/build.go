@@ -2,6 +2,7 @@ package advice
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 )
 
@@ -45,6 +46,14 @@ func (c Choice) Keeping(what string) Choice {
 func (c Choice) Losing(what string) Choice {
 	c.Loses = what
 	return c
+}
+
+// WritesAfter returns the loss of the state at a revision. The revision is 0 if only the plan will know it.
+func WritesAfter(revision int64) string {
+	if revision == 0 {
+		return "what was written after the restored state"
+	}
+	return fmt.Sprint("what was written after revision ", revision)
 }
 
 // Noting returns the choice with a note.

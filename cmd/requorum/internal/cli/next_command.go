@@ -38,7 +38,7 @@ func (a *App) offerAfter(err error) *advice.Offer {
 		choices = []advice.Choice{advice.Run("check").Noting("shows the state of the cluster")}
 	}
 	return advice.Of(choices...).Map(func(c advice.Command) advice.Command {
-		c = a.WithSource(c)
+		c = a.WithSource(a.WithCarried(c))
 		c.Line = a.Spell(c)
 		return c
 	})

@@ -152,6 +152,7 @@ func (r *repairRun) spellCause(c diagnosis.CauseReport) diagnosis.CauseReport {
 		if !r.Restorable() && r.Cluster.Distribution == "" {
 			choices[i] = decide.WithoutHosts(choices[i])
 		}
+		choices[i].Command = r.WithCarried(choices[i].Command)
 		choices[i].Command.Line = r.Spell(choices[i].Command)
 	}
 	if c.Otherwise = choices; c.Remedy != nil {

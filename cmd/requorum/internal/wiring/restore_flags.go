@@ -132,12 +132,6 @@ func (t *Target) refuseWithoutMembers() error {
 // RefuseWithoutHosts returns the error for a cluster without members. It offers the restore that needs no hosts.
 func RefuseWithoutHosts(t *Target) error {
 	restore := advice.Run("restore", t.Cluster.Name)
-	for _, name := range []string{"at", "before", "from", "as"} {
-		if t.Flags != nil && t.Flags.Changed(name) {
-			restore = restore.With(cli.FlagsOf("--"+name, t.Flags.Lookup(name))...)
-		}
-	}
-
 	if t.IsByFlags() {
 		return &advice.Error{
 			Err:   cli.Usage("without a configuration, requorum has no way to the hosts, and restores with --data-dir"),

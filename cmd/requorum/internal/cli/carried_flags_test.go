@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+
+	"github.com/requorum/requorum/internal/text/advice"
+)
+
+func TestCarriedFlags(t *testing.T) {
+	dataDir := advice.Run("restore", "dcs").With(advice.Flag{Name: "--data-dir", Value: "DIR"})
+	for _, c := range []struct {
+		called  string
+		offered advice.Choice
+		added   string
+	}{
+		{"restore --set-password --at 7 --from file:a", dataDir, " --set-password --at 7 --from file:a"},
+		{"restore --from survivor:m1", dataDir, ""},
+		{"restore --set-password", dataDir.With(advice.Flag{Name: "--decision", Value: "f"}), ""},
+		{"restore --at 7 --allow-unsigned", advice.Run("restore-keys", "dcs"), " --allow-unsigned"},
+		{"repair --from file:a", dataDir, " --from file:a"},
+		{"repair --from file:a", dataDir.With(advice.At("b1")), ""},
+		{"repair --from file:a", advice.Run("repair", "dcs"), " --from file:a"},
+		{"drill --at 7", dataDir, ""},
+	} {
+		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+		flags.String("at", "", "")
+		flags.String("from", "", "")
+		flags.Bool("set-password", false, "")
+		flags.Bool("allow-unsigned", false, "")
+		if err := flags.Parse(strings.Fields(c.called)); err != nil {
+			t.Fatal(err)
+		}
+
+		got, want := call{Flags: flags}.carry(flags.Arg(0), c.offered.Command).String(), c.offered.String()+c.added
+		if got != want {
+			t.Errorf("%s offers %s, want %s", c.called, got, want)
+		}
+	}
+}
