@@ -53,6 +53,9 @@ type TakeOptions struct {
 	// File makes Take store this snapshot, which another program has taken, with the time of the file. Take returns an
 	// agents.Refusal if it is of another cluster, or not newer than the newest backup. Client can then be nil.
 	File string
+	// ReplaceLine lets File begin a new, confirmed line although it does not continue the backups. It has an effect only
+	// while it names the current line, and never for a file that is stored already, or older than the newest backup.
+	ReplaceLine string
 
 	// RefuseHeld makes Take return ErrHeld during a restore of the cluster, instead of a warning. Scheduled runs set
 	// it.

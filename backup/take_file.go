@@ -4,19 +4,18 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
-	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/deletion"
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/k8s/kube"
-	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -35,6 +34,7 @@ type snapshotFile struct {
 	cluster  identity.Cluster  // a snapshot has members, but no cluster id
 	newest   catalog.Snapshot  // of the current line
 	previous *catalog.Manifest // that it must continue, usually the newest; nil before the first backup
+	storedAs string            // the backup that is this snapshot, or ""
 }
 
 func (r *backupRun) backUpFile(ctx context.Context) (Result, error) {
@@ -62,10 +62,15 @@ func (r *backupRun) backUpFile(ctx context.Context) (Result, error) {
 	manifest.Member.Undated = !r.correctTime(f.importedFile)
 	f.cluster = identity.Stored(manifest)
 	running := r.askRunning(ctx)
-	if err := r.refuseFile(f, running); err != nil {
-		return Result{}, err
+	f.storedAs = r.findSameBackup(ctx, f.report)
+
+	verdict := f.judge(running)
+	replacesLine := verdict.mayBeNewHistory() && r.ReplaceLine == source.line.Line
+	if verdict != fileFits && !replacesLine {
+		return Result{}, r.refuseFile(verdict, f, running)
 	}
-	if f.beginsLine(source.line, running) {
+
+	if replacesLine || f.beginsLine(source.line, running) {
 		source.line, source.newLine = r.lineOfFile(f, lines, source.line, running), true
 	}
 	source.asked, source.revision = f.modified, f.report.Revision
@@ -78,7 +83,38 @@ func (r *backupRun) backUpFile(ctx context.Context) (Result, error) {
 	if !source.newLine {
 		r.noteDeletions(ctx, source, deletion.Database{File: f.file, Report: f.report}, &manifest, &facts)
 	}
-	return r.storeFile(ctx, source, f.importedFile, manifest, facts)
+
+	result, err := r.storeFile(ctx, source, f.importedFile, manifest, facts)
+	if replacesLine && result.ID != "" {
+		err = errors.Join(err, r.acceptLine(ctx, source.line))
+	}
+	return result, err
+}
+
+// acceptLine confirms the line of a stored backup, so that no restore asks which history is meant.
+func (r *backupRun) acceptLine(ctx context.Context, line catalog.Line) error {
+	err := r.Repository.AcceptLine(ctx, line)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrPartial, err)
+	}
+	return nil
+}
+
+// findSameBackup returns the id of a backup of any line that has the data and the raft position of a snapshot, or "".
+func (r *backupRun) findSameBackup(ctx context.Context, report dbfile.Report) string {
+	snaps, _ := r.Repository.Snapshots(ctx) // previousBackup has reported the error
+	for _, s := range snaps {
+		if s.Revision != report.Revision || s.Failed() {
+			continue
+		}
+
+		m, err := r.Repository.Manifest(ctx, s)
+		isSame := m.HashKV == catalog.HashKV(report.HashKV) && m.RaftIndex == report.ConsistentIndex
+		if err == nil && isSame && m.Source != catalog.SourceImport {
+			return s.ID
+		}
+	}
+	return ""
 }
 
 // correctTime dates a file back to the last heartbeat of Kubernetes in it, because a copy can have a new time.
@@ -140,39 +176,6 @@ func (r *backupRun) askRunning(ctx context.Context) identity.Cluster {
 	return identity.Live("at the endpoints", id, members)
 }
 
-// refuseFile returns a refusal unless a file is a snapshot of this cluster, and newer than its newest backup.
-func (r *backupRun) refuseFile(f snapshotFile, running identity.Cluster) error {
-	const other, stale = "a restore would install another cluster's data", "an old state would look like the newest"
-	keep := advice.Run("import", r.Cluster, r.File).Noting("stores the file apart from the backups")
-	refuse := func(risk, format string, args ...any) error {
-		return agents.Refusal{What: r.File + " " + fmt.Sprintf(format, args...), Risk: risk}.Offering(
-			advice.After("take a new snapshot of this cluster, after a write"), keep,
-			advice.After("give the cluster a new path in the configuration").OnlyIf("it has begun a new history"))
-	}
-	var byText identity.Resolver
-	switch last := f.previous; {
-	case !f.report.Trailer || len(f.report.Members) == 0:
-		return agents.Refusal{What: r.File + " is no snapshot of a member, such as etcdctl snapshot save writes",
-			Risk: "it may lack writes, and its time is unknown"}.Offering(keep)
-	case running.Known() && byText.Relate(f.cluster, running) != identity.Same:
-		return refuse(other, "is of %s, and %s runs at the endpoints", f.cluster, running)
-	case last == nil:
-		return nil
-	case byText.Relate(f.cluster, identity.Stored(*last)) == identity.Other:
-		stored := identity.Cluster{Members: identity.Stored(*last).Members} // lineOfFile may have made its id
-		return refuse(other, "is of %s, and backup %s is of %s", f.cluster, last.ID, stored)
-	case f.report.Revision <= f.newest.Revision:
-		return refuse(stale, "has revision %d, and backup %s has %d already", f.report.Revision, f.newest.ID,
-			f.newest.Revision)
-	case f.modified.Before(f.newest.Time):
-		return refuse(stale, "is of %s, and so older than backup %s of %s", f.modified.UTC().Format(time.RFC3339),
-			f.newest.ID, f.newest.Time.Format(time.RFC3339))
-	case !f.isRaised() && f.report.CompareHistory(*last) == dbfile.Contradicts:
-		return refuse(other, "does not continue the data of backup %s", last.ID)
-	}
-	return nil
-}
-
 func (f snapshotFile) isRaised() bool {
 	return f.previous != nil && f.report.Revision-f.previous.Revision >= raisedBy
 }
@@ -196,6 +199,8 @@ func (r *backupRun) lineOfFile(f snapshotFile, lines []catalog.Line, parent cata
 	}
 	if f.previous != nil {
 		line.Reason = "the cluster in " + filepath.Base(r.File) + " was rebuilt since backup " + f.previous.ID
+	}
+	if f.previous != nil && r.ReplaceLine != parent.Line {
 		r.alert("a new history has begun: " + line.Reason)
 	}
 	return line

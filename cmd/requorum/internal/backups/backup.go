@@ -35,6 +35,8 @@ snapshot. It is refused if it is of another cluster, or not newer than the newes
 			switch isFile := cmd.Flags().Changed("from-file"); {
 			case isFile && f.File == "":
 				return cli.Usage("--from-file is empty: name the snapshot")
+			case !isFile && f.ReplaceLine != "":
+				return cli.Usage("--replace-line needs --from-file; lines accept confirms the history of a running cluster")
 			case isFile && (f.Prove || dryRun):
 				return cli.Usage("--from-file takes neither --prove nor --plan; import --plan checks a file")
 			}
@@ -46,6 +48,7 @@ snapshot. It is refused if it is of another cluster, or not newer than the newes
 	from.AddSpool(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&f.File, "from-file", "", "store the snapshot in `FILE` instead of taking one")
+	flags.StringVar(&f.ReplaceLine, "replace-line", "", "with --from-file: begin a new history in the place of `LINE`")
 	flags.BoolVar(&f.Prove, "prove", false, "also compare the snapshot with the HashKV of a running follower")
 	flags.BoolVar(&f.Held, "refuse-held", false, "take no backup while the cluster is being restored; for cron")
 	flags.BoolVar(&f.Unencrypted, "unencrypted", false, "store it unencrypted although earlier backups are encrypted")

@@ -26,6 +26,7 @@ type TakeFlags struct {
 	ID    string // of this run; "" makes one
 
 	File        string // a snapshot to store, instead of a new one
+	ReplaceLine string // see [backup.TakeOptions]
 	Unencrypted bool   // although earlier backups are encrypted
 
 	Moments func(clusterID string) catalog.Moments // as [backup.TakeOptions.Moments]
@@ -65,7 +66,7 @@ func (t *Target) Take(ctx context.Context, repo *repository.Repository, f TakeFl
 		Cluster: t.Cluster.Name, Client: client, Configured: t.Configured(), Repository: repo, Spool: t.Spool(),
 		Agents: facts, Files: t.StoredFiles().Collect,
 		Prove: f.Prove, Idle: time.Duration(t.Cluster.Snapshot.StallTimeout), Config: sanitized, RefuseHeld: f.Held,
-		Moments: f.Moments, File: f.File,
+		Moments: f.Moments, File: f.File, ReplaceLine: f.ReplaceLine,
 		Run: f.run, ID: f.ID, Command: t.Command(),
 		Version: t.Build.Version, Host: Hostname(), User: Username(), Progress: reporter, Log: t.Log(),
 	})
