@@ -73,3 +73,19 @@ func TestLostPasswordLosesNoWrite(t *testing.T) {
 	s.RootPassword = "new"
 	etcdtest.MustEqual(t, want, s.rows())
 }
+
+// --from store does not say which of two histories is meant, so the remedy keeps the backup that it has named.
+func TestRepairFromStoreKeepsItsBackup(t *testing.T) {
+	need.Tier(t, need.Nightly)
+	s := newSingleSite(t)
+	s.put(1, 10)
+	good := s.backup()
+	want := s.rows()
+	s.restartEmpty()
+	s.put(11, 12)
+	s.backup()
+
+	refused := s.run("repair", "--from", "store", "--yes").Exits(t, command.ExitRefused, "--at "+good.ID+" --from store")
+	s.run(append(command.Offers(refused.Stdout + refused.Stderr)[0].Args, "--yes")...).Exits(t, command.ExitOK)
+	etcdtest.MustEqual(t, want, s.rows())
+}

@@ -109,7 +109,7 @@ func (f Facts) describeHealthy(r Request) Finding {
 		What: c.DescribeServing(r.Cluster),
 		Risk: "everything written since the backup is lost, and its clients are interrupted",
 	}
-	if f.sourceIs(FromStore) && s.Foreign == "" && s.Revision == c.Revision {
+	if f.servesSource() {
 		found.Risk = fmt.Sprintf("the restore would change nothing in its keys, because it is at revision %d already, "+
 			"and its clients are interrupted", c.Revision)
 	}

@@ -38,9 +38,18 @@ func (f Facts) withLostWrites(r Request, choice advice.Choice, states []candidat
 	case f.Source != nil:
 		source = *f.Source
 		choice.Keeps = cmp.Or(choice.Keeps, source.Text)
+		if f.servesSource() {
+			return losingFirst(choice, expectedLoss(source).String()+", which is no key so far")
+		}
 	}
 
 	return losingFirst(choice, expectedLoss(source).String())
+}
+
+// servesSource reports whether the running cluster is at the revision of a source from its own backups.
+func (f Facts) servesSource() bool {
+	isOwn := f.sourceIs(FromStore) && f.Source.Foreign == "" && f.Cluster.WentBack == nil
+	return isOwn && f.Cluster.Serves() && f.Source.Revision == f.Cluster.Revision
 }
 
 // adoptChoice returns the choice of another package. If that names a state and no loss, it gets the loss of any state.

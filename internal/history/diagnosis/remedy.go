@@ -1,6 +1,8 @@
 package diagnosis
 
 import (
+	"strings"
+
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/text/advice"
 )
@@ -74,8 +76,14 @@ type Source struct {
 }
 
 // WithSource returns a restore from the source that a person has named with --from. What was known about the proposed
-// source is dropped, because it is not true of this one.
+// source is dropped, because it is not true of this one. A store only says where a proposed backup is read.
 func (r Remedy) WithSource(from string) Remedy {
+	proposesBackup := r.Source.At != "" && r.Source.From == ""
+	if proposesBackup && strings.HasPrefix(from, "store") {
+		r.Source.From, r.Source.IsRequested = from, true
+		return r
+	}
+
 	r.Source = Source{From: from, IsRequested: true}
 	r.Keeps, r.Loses = oldDataDirs, "any writes that this source lacks"
 	r.offeredNote, r.offeredNext = "", nil
