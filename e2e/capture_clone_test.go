@@ -138,3 +138,37 @@ func TestClonedMachineIsStopped(t *testing.T) {
 	c.run("repair", "dcs", "--yes").Exits(t, command.ExitOK)
 	etcdtest.MustEqual(t, want, c.rows())
 }
+
+// Production restarts empty beside its serve. Later it is stopped and lost again, and the clone writes all the time.
+func TestClonedMachineOutlastsARestore(t *testing.T) {
+	c := newClonedSite(t, func(*clonedSite) {})
+	c.write(c.site, "/production/", 3)
+	c.write(c.staging, "/staging/", 20)
+	want := c.rows()
+	repair := func() {
+		r := c.run("repair", "dcs", "--yes")
+		for range 2 {
+			offers := command.Offers(r.Stdout + r.Stderr)
+			if r.Code == command.ExitRefused && len(offers) > 0 {
+				r = c.run(append(offers[0].Args, "--yes")...)
+			}
+		}
+		r.Exits(t, command.ExitOK)
+		etcdtest.MustEqual(t, want, c.rows())
+	}
+
+	c.lose()
+	c.Start(t)
+	until(t, "the empty cluster has a backup", func() bool { return len(c.list()) > 1 })
+	c.critical("went_back")
+	repair()
+
+	c.write(c.site, "/later/", 3)
+	c.write(c.staging, "/more/", 3)
+	c.staging.run("backup", "dcs")
+	want = c.rows()
+	c.Stop(t)
+	repair()
+	c.lose()
+	repair()
+}

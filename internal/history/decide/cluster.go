@@ -94,7 +94,7 @@ func (f Facts) describeWentBack(r Request) Finding {
 		otherwise: []advice.Choice{{Command: r.Command("lines accept", back.Line), If: "the cluster was reset on purpose",
 			Keeps: "what runs now", Loses: "what only the backups have"}},
 	}
-	if !r.WantsNewest() {
+	if !r.WantsNewest() || f.Stores.Writers != nil { // then findTwoWriters offers the states
 		return found
 	}
 	found.states = []candidate{f.ofBackup(back.Backup).as(beforeRestart)}

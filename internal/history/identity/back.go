@@ -43,9 +43,14 @@ func (h Continuity) Advice(call advice.Call, name string) string {
 
 // OfferRestore returns the choice to undo that the cluster with this name went back, if all its members serve.
 func (h Continuity) OfferRestore(name string) advice.Choice {
-	return advice.Run("restore", name).
-		With(advice.At(changes.RefUpTo(h.Backup, h.Reached)), advice.Flag{Name: "--replace-healthy", Value: name}).
-		Keeping("the stored data").Losing(advice.WritesAfter(h.Reached) + ", and what only the running cluster has")
+	restore := advice.Run("restore", name).Keeping("the stored data")
+	replace := advice.Flag{Name: "--replace-healthy", Value: name}
+	if h.Fork != nil { // Backup can be the other cluster's, so the restore must ask
+		return restore.With(replace).Losing("writes that were not stored, and what only the running cluster has")
+	}
+
+	return restore.With(advice.At(changes.RefUpTo(h.Backup, h.Reached)), replace).
+		Losing(advice.WritesAfter(h.Reached) + ", and what only the running cluster has")
 }
 
 // OfferAccept returns the choice to confirm that the cluster with this name went back on purpose.
