@@ -41,6 +41,8 @@ SEEDS     :=
 LABS      := $(if $(SEEDS),6,3)
 WITH      :=
 SHRINK    := yes
+# The default seeds of stories: 300 random ones, and the fixed ones.
+STORIES   := 1-260,20000-20039,30000-30011
 
 # The tier of a lab. `.ci/run` plays the labs of Docker and Kubernetes, and two installations, with TIER=ci.
 TIER      := nightly
@@ -142,8 +144,8 @@ chaos: servers ## kill backups, capture, restores and rollbacks at random moment
 	REQUORUM_CHAOS=$(ROUNDS) REQUORUM_CHAOS_SEED=$(SEED) $(GO) test -count 1 ./e2e -run '^TestChaos$$' -v \
 	  -parallel $$((2 * $(AT_ONCE))) -timeout 10h
 
-stories: servers ## a confused operator in a changing world, and six invariants (SEEDS=1-300; WITH=COMMIT; SHRINK=no)
-	REQUORUM_STORIES='$(or $(SEEDS),1-300)' REQUORUM_STORIES_WITH='$(WITH)' REQUORUM_STORIES_SHRINK='$(SHRINK)' \
+stories: servers ## a confused operator in a changing world, and seven invariants (SEEDS=1-300; WITH=COMMIT; SHRINK=no)
+	REQUORUM_STORIES='$(or $(SEEDS),$(STORIES))' REQUORUM_STORIES_WITH='$(WITH)' REQUORUM_STORIES_SHRINK='$(SHRINK)' \
 	  $(GO) test -v -count 1 -parallel $(AT_ONCE) -timeout 10h ./e2e/stories
 
 incidents: packages servers deb docker ## the 16 ordinary outages on systemd hosts, four also with Patroni, each with `requorum repair`; a year under serve; outages in Docker (root, micromamba; RUN=regexp)

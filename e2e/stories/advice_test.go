@@ -54,8 +54,20 @@ func (s *site) trueOffers(c *call) []command.Offer {
 	return filter(c.offers(), func(o command.Offer) bool {
 		isConditional := strings.Contains(o.Intro, " if: ") || strings.Contains(o.Intro, "only if ")
 		needsStep := strings.Contains(o.Intro, " first: ") || strings.Contains(o.Intro, ", then")
-		return !needsStep && (!isConditional || s.isTrue(o))
+		return !needsStep && (!isConditional || s.isTrue(o)) && !s.installsClone(o)
 	})
+}
+
+// installsClone reports whether an offer names a state with writes of a clone. The operator reads that state, because
+// all machines of a story have one host name.
+func (s *site) installsClone(o command.Offer) bool {
+	at := (&call{args: o.Args}).value("--at")
+	if at == "" || s.sites[len(s.sites)-1].name != cloneName {
+		return false
+	}
+
+	keys := command.Run(s.t, command.Options{Dir: s.home}, program, "get", "dcs", "/", "--prefix", "--at", at)
+	return strings.Contains(keys.Stdout, cloneName+"-")
 }
 
 // isTrue reports whether the condition of an offer is true. This operator wants the newest data of the own cluster, and
@@ -73,7 +85,8 @@ func (s *site) isTrue(o command.Offer) bool {
 }
 
 // trueConditions hold in every story. Nothing but its data keeps a member from starting.
-var trueConditions = []string{"the run is dead", "the backup is right", "lost data by accident", "data is the cause"}
+var trueConditions = []string{"the run is dead", "the backup is right", "lost data by accident", "data is the cause",
+	"the deletion was a mistake", "split off by mistake", "has backed up this cluster"}
 
 // follow runs an offer of a call. The first true offer of a refused restore must work: this is half of invariant 6.
 func (s *site) follow(c *call, o command.Offer) *call {

@@ -15,7 +15,12 @@ import (
 
 // hasCapture reports whether the story's clusters have capture. Its actions have tables of their own, so that the other
 // seeds keep their stories.
-func (s *story) hasCapture() bool { return canCapture && s.seed >= 10000 && s.seed%2 == 1 }
+func (s *story) hasCapture() bool {
+	if s.isFixed() {
+		return s.fixed.hasCapture
+	}
+	return canCapture && s.seed >= 10000 && s.seed%2 == 1
+}
 
 var (
 	serveStep = action{"serve captures changes", whileServing(15), (*site).serve}
@@ -42,8 +47,7 @@ func (s *site) someEvent() {
 // serve runs requorum serve during some writes and events, and then stops or kills it. Often the disks are lost, so
 // that the captured changes are the last copy.
 func (s *site) serve() {
-	c := s.start(&call{args: words("serve --listen 127.0.0.1:0"), pause: "capture"})
-	s.await(c, func() bool { return strings.Contains(c.process.Stderr.String(), "changes are captured") })
+	c := s.startServe()
 	for range 2 + s.random.IntN(2) {
 		s.write(1 + s.random.IntN(2))
 		pick(s.random, func() {}, func() {}, func() {}, s.deleteKey, s.changeLeases, s.someEvent)()
@@ -56,8 +60,17 @@ func (s *site) serve() {
 	if s.write(s.random.IntN(2)); s.chance(40) {
 		s.lose(s.Members...)
 	}
+	s.stopServe(c, pick(s.random, syscall.SIGTERM, syscall.SIGKILL))
+}
+
+func (s *site) startServe() *call {
+	c := s.start(&call{args: words("serve --listen 127.0.0.1:0"), pause: "capture"})
+	s.await(c, func() bool { return strings.Contains(c.process.Stderr.String(), "changes are captured") })
+	return c
+}
+
+func (s *site) stopServe(c *call, signal syscall.Signal) {
 	c.disturbed, c.signalled, c.resumed = true, true, s.view()
-	signal := pick(s.random, syscall.SIGTERM, syscall.SIGKILL)
 	s.note("signal %s", unix.SignalName(signal))
 	c.process.Signal(s.t, signal)
 	s.finish(c)

@@ -46,7 +46,7 @@ func (s *story) captured() []replica {
 // continueBackups returns a replica for each backup and each stream that continues it, up to the first gap.
 func (s *story) continueBackups(backups []replica, objects []string) (continued []replica) {
 	streams := s.readStreams(objects)
-	for _, b := range taken(backups) {
+	for _, b := range filter(taken(backups), func(b replica) bool { return !b.state.isOfClone() }) {
 		for _, name := range slices.Sorted(maps.Keys(streams)) {
 			st, parts := streams[name], strings.Split(name, "-")
 			began, err := time.Parse(timeLayout, parts[0])
@@ -69,7 +69,7 @@ func (s *story) continueBackups(backups []replica, objects []string) (continued 
 	return continued
 }
 
-// readStreams returns the streams of the objects by their names.
+// readStreams returns the streams of the objects by their names, without the segments of a clone.
 func (s *story) readStreams(objects []string) map[string]*stream {
 	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
 	s.must(err)
@@ -95,6 +95,9 @@ func (s *story) readStreams(objects []string) map[string]*stream {
 			if sum == fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%schanges/%s/%s", rest[:size], name, label))) {
 				records, err := decoder.DecodeAll(rest[:size], nil)
 				s.must(err)
+				if bytes.Contains(records, []byte(cloneName+"-")) {
+					continue
+				}
 				last, err := strconv.ParseInt(strings.Split(label, "-")[0], 10, 64)
 				s.must(err)
 				maps.Copy(streams[name].rows, rowsOf(records, last))

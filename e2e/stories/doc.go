@@ -6,6 +6,7 @@
 // read from the data dirs and the stores, without requorum. After each command, invariants_test.go compares the two.
 //
 // Odd seeds from 10000 on also run serve with capture (capture_test.go). A backup with its changes is then a copy too.
+// Seeds from 20000 on have further actions (later_test.go), and some from 30000 on are written out (fixed_test.go).
 //
 // To add an event or a command, add a row to its table. Every command is then also interrupted, repeated and disturbed
 // by events, and must keep the last copy of each write. If it promises more, add a row to the table of judges. A new

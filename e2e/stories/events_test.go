@@ -92,7 +92,10 @@ func (s *site) someKey() string {
 }
 
 func (s *site) deleteKey() {
-	key := pick(s.random, s.someKey(), s.someKey(), s.someKey(), "/app/")
+	s.deletePrefix(pick(s.random, s.someKey(), s.someKey(), s.someKey(), "/app/"))
+}
+
+func (s *site) deletePrefix(key string) {
 	s.change("del --prefix "+key, func(ctx context.Context, c *clientv3.Client) error {
 		_, err := c.Delete(ctx, key, clientv3.WithPrefix())
 		return err
@@ -199,6 +202,10 @@ func (s *site) damage() {
 		path, offset, size = logs[0], 256, 64
 		s.must(os.RemoveAll(filepath.Join(disk.path, loggedFile)))
 	}
+	s.overwrite(path, offset, size)
+}
+
+func (s *site) overwrite(path string, offset int64, size int) {
 	s.note("damage %s %d %d", path, offset, size)
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	s.must(err)

@@ -19,6 +19,7 @@ import (
 //  4. Printed commands lead to a serving cluster within three steps.
 //  5. After a plain loss of quorum or disks, restore --yes succeeds without another flag.
 //  6. The first offered command whose condition is true works, and loses no more than another offered one.
+//  7. If the status is OK with all stores present, the cluster's history lacks no stored write that was not given up.
 //
 // judges check what single commands promise, with the view after the call.
 var judges = []struct {
@@ -31,17 +32,23 @@ var judges = []struct {
 	{"restore", (*site).checkPlainRestore},
 	{"restore", (*site).checkOwnData},
 	{"restore", (*site).checkFirstOffer},
+	{"restore", (*site).checkWitness},
+	{"restore", (*site).checkChosenSource},
 	{"restore-keys", (*site).checkRestoredKeys},
 	{"restore-keys", (*site).checkOwnData},
 	{"repair", (*site).checkReplacement},
 	{"repair", (*site).checkOwnData},
 	{"repair", (*site).checkRepaired},
+	{"repair", (*site).checkWitness},
+	{"repair", (*site).checkChosenSource},
+	{"repair", (*site).checkVerdict},
 	{"rollback", (*site).checkRollback},
 	{"replace-member", (*site).checkReplacedMember},
 	{"backup", (*site).checkBackup},
 	{"runs prune", (*site).checkSavedDirs},
 	{"copy", (*site).checkCopiedChanges},
 	{"check", (*site).checkAlarm},
+	{"check", (*site).checkVerdict},
 }
 
 var flagOrCommand = regexp.MustCompile(` --[a-z]|requorum[\w-]* (-c|[a-z-]+ )`)
@@ -60,13 +67,16 @@ func (s *site) judge(c *call) {
 		s.violate(4, c.name()+" refuses and names no flag or command", "")
 	}
 	s.checkLastCopies(c, after)
+	s.noteGivenUp(c, after)
 	for _, j := range judges {
 		if j.command == c.name() {
 			j.judge(s, c, after)
 		}
 	}
 
-	s.mixed = s.mixed || s.isForeign(after.history.last().state)
+	if s.name != cloneName { // a clone begins with the data of its original
+		s.mixed = s.mixed || s.isForeign(after.history.last().state)
+	}
 	switch name := c.name(); {
 	case name == "lines accept":
 		s.accepted = s.accepted || !strings.Contains(c.Stdout+c.Stderr, "needs no confirmation")

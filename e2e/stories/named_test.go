@@ -147,6 +147,7 @@ func (s *site) namedByRevision(c *call, v view, revision int64) naming {
 // namedInBackup returns the state that ID@REVISION names. Only refusals print this form.
 func (s *site) namedInBackup(v view, at string) naming {
 	id, number, _ := strings.Cut(at, "@")
+	number, _, _ = strings.Cut(number, ".") // the branch of one of two writers
 	revision, _ := strconv.ParseInt(number, 10, 64)
 	n := naming{how: "--at ID@REVISION", keysOnly: true}
 	if revision == 1 { // every history begins empty

@@ -163,6 +163,10 @@ func (s *site) start(c *call) *call {
 	case c.pause != "" && !c.isTimed():
 		s.must(os.WriteFile(filepath.Join(s.dir, "barrier-"+c.pause), nil, 0o600))
 	}
+	if c.name() == "backup" {
+		s.note("touch backup-%d", len(s.backupStarts))
+		s.backupStarts = append(s.backupStarts, time.Now())
+	}
 	if c.pause == "" {
 		s.note("run %s %s", s.name, s.quote(args))
 	} else {

@@ -58,7 +58,7 @@ func TestStories(t *testing.T) {
 				found[kind] = append(found[kind], seed)
 			}
 			mu.Unlock()
-			if os.Getenv("REQUORUM_STORIES_SHRINK") != "no" {
+			if os.Getenv("REQUORUM_STORIES_SHRINK") != "no" && !s.isFixed() {
 				s = shrink(t, s)
 			}
 			t.Errorf("seed %d violates %s", seed, strings.Join(s.violations, "; "))

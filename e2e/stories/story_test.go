@@ -1,10 +1,12 @@
 package stories
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 )
 
 // An action is a row of the table of events or of commands.
@@ -29,12 +31,15 @@ type story struct {
 	dir    string
 	random *rand.Rand // of the current step
 	steps  []step
+	fixed  fixedStory // zero if the seed draws the steps
 
-	sites        []*site  // production, and possibly staging under the same name and with the same stores
+	sites        []*site  // production, and possibly staging or a clone, under the same name and with the same stores
 	stores       []string // the configured ones
 	storeMissing bool
+	backupStarts []time.Time // of each call of backup
 	ledger
 	protected map[string]bool // ids of backups that no retention may delete
+	givenUp   map[string]bool // the values of the writes that a person has given up
 	accepted  bool            // a line was accepted
 	mixed     bool            // a site has data of the other site
 	unusual   bool            // more has happened than plain losses and complete commands
@@ -53,19 +58,26 @@ func (quiet) Logf(string, ...any) {}
 // play plays the given steps in a new world, and skips those that are impossible. With nil, the seed draws the steps.
 func play(t *testing.T, seed int, steps []step) *story {
 	s := &story{seed: seed, stores: []string{"store1"}, ledger: ledger{next: map[string][]string{}},
-		protected: map[string]bool{}, databases: map[string]*database{}, ids: map[byte][]string{}}
+		protected: map[string]bool{}, databases: map[string]*database{}, ids: map[byte][]string{},
+		givenUp: map[string]bool{}, fixed: fixedStories[seed]}
 	if !t.Run("play", func(t *testing.T) {
 		s.t, s.dir, s.random = quiet{t}, t.TempDir(), newRandom(uint64(seed))
-		production := s.addSite("production", pick(s.random, 1, 1, 3))
+		production := s.addSite("production", cmp.Or(s.fixed.members, pick(s.random, 1, 1, 3)))
 		production.write(4)
 		production.run("backup", "dcs")
 		for _, st := range steps {
 			s.take(st)
 		}
-		if steps == nil {
+		if s.isFixed() {
+			s.take(step{action: action{s.fixed.name, always(1), s.fixed.do}})
+		} else if steps == nil {
 			s.improvise()
 		}
+
 		production.followAdvice()
+		if production.serves() && len(production.findForgotten(production.view())) > 0 {
+			production.backUpAndCheck()
+		}
 	}) {
 		t.Fatalf("the simulator failed in this story:\n%s", s.script())
 	}
@@ -81,13 +93,16 @@ func (s *story) improvise() {
 		actions = append(slices.Concat(actions, captureEvents), serveStep)
 		s.take(step{serveStep, 0, random.Uint64()})
 	}
+	if s.hasLaterActions() {
+		actions = append(actions, laterActions...)
+	}
 	favour := map[string]int{}
 	for _, a := range actions {
 		favour[a.name] = pick(random, 0, 1, 1, 4)
 	}
 	favour["write"], favour["restore"] = max(1, favour["write"]), max(1, favour["restore"])
 	for range 8 + random.IntN(13) {
-		i := random.IntN(len(s.sites))
+		i := random.IntN(len(filter(s.sites, func(site *site) bool { return site.name != cloneName })))
 		a := draw(random, actions, func(a action) int { return favour[a.name] * a.weight(s.sites[i]) })
 		s.take(step{a, i, random.Uint64()})
 	}

@@ -1,0 +1,146 @@
+package stories
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"time"
+)
+
+// A fixedStory is written out, because a seed would seldom draw it. It begins and ends like every other story.
+type fixedStory struct {
+	name       string
+	members    int
+	hasCapture bool
+	do         func(*site)
+}
+
+func (s *story) isFixed() bool { return s.fixed.do != nil }
+
+// fixedStories take the place of these seeds.
+var fixedStories = map[int]fixedStory{
+	// A doubt lasts until it is settled.
+	30000: {name: "the newer of two stores returns", members: 1, do: func(s *site) {
+		s.addStore()
+		s.loseWithNewestStore()
+	}},
+	30001: {name: "the only store returns", members: 1, do: (*site).loseWithNewestStore},
+	30002: {name: "the store returns during a second outage", members: 1, do: func(s *site) {
+		s.loseWithNewestStore()
+		s.crash(s.Members...)
+		s.toggleStore()
+		s.run("restore", "dcs", "--yes")
+	}},
+	30003: {name: "keys that were put back are lost again", members: 1, do: func(s *site) {
+		s.addStore()
+		s.loseWithNewestStore()
+		s.toggleStore()
+		s.run("restore-keys", "dcs", "--all-keys", "--overwrite", "--at", s.ids['b'][1], "--yes")
+		s.lose(s.Members...)
+		s.run("repair", "dcs", "--yes")
+	}},
+	30004: {name: "an empty restart after files were deleted by age", members: 1, do: func(s *site) {
+		s.write(2)
+		s.run("backup", "dcs")
+		s.deleteBefore(1)
+		s.restartEmpty()
+		s.run("repair", "dcs", "--yes")
+	}},
+
+	// "Loses nothing" needs a witness.
+	30005: {name: "the disk is reverted to before the backup", members: 1, do: func(s *site) {
+		revert := s.saveDisks()
+		s.write(2)
+		s.run("backup", "dcs")
+		s.write(2)
+		revert()
+		s.run("restore", "dcs", "--yes")
+	}},
+	30006: {name: "a blank disk is all that is in sight", members: 3, do: func(s *site) {
+		s.restartOneEmpty()
+		s.toggleStore()
+		s.run("restore", "dcs", "--yes")
+	}},
+	30007: {name: "a blank disk in a second outage", members: 3, do: func(s *site) {
+		s.lose(s.Members...)
+		s.run("restore", "dcs", "--yes")
+		s.restartOneEmpty()
+		s.run("restore", "dcs", "--yes")
+	}},
+
+	// Every readable copy is offered, and the least loss comes first.
+	30008: {name: "only a raft log has the last writes", members: 3, do: func(s *site) {
+		s.write(3)
+		want := s.current().last().state
+		s.crash(s.Members...)
+		s.overwrite(databaseFile(s.Members[2].DataDir), 0, 2*os.Getpagesize())
+		s.lose(s.Members[:2]...)
+		s.boot(s.Members[:2]...)
+		s.restoreByFirstOffer(want)
+	}},
+	30009: {name: "work continues after an intended deletion", members: 1, do: (*site).workAfterCleanUp},
+
+	// A second writer is seen.
+	30010: {name: "a clone writes more", members: 1, hasCapture: true, do: func(s *site) { s.loseAfterClone(1, 4) }},
+	30011: {name: "a clone writes less", members: 1, hasCapture: true, do: func(s *site) { s.loseAfterClone(4, 1) }},
+}
+
+// restartOneEmpty loses all disks, and starts one of several members.
+func (s *site) restartOneEmpty() {
+	m := s.Members[0]
+	s.lose(s.Members...)
+	s.boot(m)
+
+	deadline := time.Now().Add(patience)
+	for clusterOf(m.DataDir) == 0 && time.Now().Before(deadline) {
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+// restoreByFirstOffer checks invariant 6 where the story knows the best state that can be read.
+func (s *site) restoreByFirstOffer(want state) {
+	s.insist("restore", "dcs", "--yes")
+	s.checkServes(want)
+}
+
+func (s *site) checkServes(want state) {
+	got := s.current().last().state
+	if !s.serves() || !maps.Equal(got, want) {
+		s.violate(6, "the offered commands lose writes that can be read", "got  %s\nwant %s", got, want)
+	}
+}
+
+// workAfterCleanUp deletes most keys on purpose, and loses the disks after further writes.
+func (s *site) workAfterCleanUp() {
+	for i := range 30 {
+		s.put(fmt.Sprint("/jobs/", i))
+	}
+	s.run("backup", "dcs")
+
+	s.deletePrefix("/jobs/")
+	deletion := fmt.Sprint("deletion@", s.current().last().revision)
+	s.write(2)
+	s.run("backup", "dcs")
+	want := s.current().last().state
+	s.run("runs", "acknowledge", "dcs", deletion)
+
+	s.lose(s.Members...)
+	if !s.run("restore", "dcs", "--yes").done() {
+		s.violate(5, "an acknowledged deletion stops a restore", "")
+		return
+	}
+	s.checkServes(want)
+}
+
+// loseAfterClone loses the disks while the store has the changes of two machines.
+func (s *site) loseAfterClone(ownWrites, clonedWrites int) {
+	s.runClone(ownWrites, clonedWrites)
+	want := s.current().last().state
+	if s.run("check", "dcs", "--wait", "0").Code != 2 {
+		s.violate(4, "check is not critical although a clone has stored changes", "")
+	}
+
+	s.lose(s.Members...)
+	s.followAdvice()
+	s.checkServes(want)
+}
