@@ -18,7 +18,7 @@ var replaceCluster = advice.Flag{Name: "--replace-healthy", Value: clusterName}
 // Facts returns what a repair gathers in the world.
 func (w *World) Facts(known repair.Known) diagnosis.Facts {
 	f := diagnosis.Facts{Cluster: clusterName, Hosts: diagnosis.Hosts{Access: diagnosis.HostsAsked}, Gone: known.Gone,
-		Started: known.Started, Stores: w.describeStores(), Unfinished: w.unfinished}
+		Started: known.Started, Stores: w.describeStores(), Unfinished: w.unfinished, Missed: w.findMissed()}
 	for _, m := range w.members {
 		found := w.describeMember(m)
 		found.Unlisted = found.Answer != diagnosis.Serves && w.isUnlisted(m)
@@ -29,7 +29,7 @@ func (w *World) Facts(known repair.Known) diagnosis.Facts {
 	}
 	if w.isSeenToGoBack() {
 		restore := advice.Run("restore", clusterName).With(advice.At("b1"), replaceCluster)
-		f.WentBack = &diagnosis.WentBack{What: "the cluster went back", Backup: "b1", Revision: w.backup.revision(),
+		f.WentBack = &diagnosis.WentBack{What: "the cluster went back", Backup: "b1", Revision: w.backup().revision(),
 			Restore: restore.Losing("what only the running cluster has"), Accept: advice.Run("lines accept", clusterName)}
 		f.WaysBack = w.findWaysBack()
 	}
@@ -47,8 +47,8 @@ func (w *World) Facts(known repair.Known) diagnosis.Facts {
 // revision, like a cluster from before a restore.
 func (w *World) isSeenToGoBack() bool {
 	leader := w.answeringLeader()
-	return leader != nil && w.isStoreKnown() &&
-		(len(without(w.backup.writes(), leader.disk.writes())) > 0 || leader.disk.revision() < w.backup.revision())
+	return leader != nil && w.isStoreKnown() && !w.isAfterBackup(leader.disk) &&
+		(len(without(w.backup().writes(), leader.disk.writes())) > 0 || leader.disk.revision() < w.backup().revision())
 }
 
 // findWaysBack lets package decide compare the disks of members that do not serve with the backup. It needs all disks.
@@ -87,11 +87,14 @@ func (w *World) isUnlisted(m *member) bool {
 func (w *World) describeStores() (s holdings.Summary) {
 	switch w.store {
 	case StoreCurrent, StoreOld:
-		s.Latest, s.Superseded = w.latest(), slices.Clone(w.history[:slices.Index(w.history, w.backup.cluster)])
+		s.Latest, s.Superseded = w.latest(), slices.Clone(w.history[:slices.Index(w.history, w.backup().cluster)])
 	case StoreAway, StoreQueued:
 		s.Unseen = []string{"store main does not answer"}
 	case StoreUnmounted:
 		s.Unseen = []string{"store main is empty, or is not mounted"}
+	}
+	if w.isSecondAway {
+		s.Unseen = []string{"store second does not answer"}
 	}
 	if w.queued != nil {
 		s.Queued = map[string]int64{w.queued.cluster: w.queued.revision()}
@@ -100,7 +103,7 @@ func (w *World) describeStores() (s holdings.Summary) {
 }
 
 func (w *World) latest() *lineage.Backup {
-	b := w.backup
+	b := w.backup()
 	return &lineage.Backup{ID: "b1", Line: b.cluster, ClusterID: b.cluster, Revision: b.revision(), RaftTerm: b.term(),
 		RaftIndex: uint64(b.commit)}
 }
@@ -143,8 +146,8 @@ func (w *World) describeMember(m *member) diagnosis.Member {
 			found.Disk.Revision = 0
 		}
 	}
-	if w.isStoreKnown() && w.backup.cluster == m.disk.cluster {
-		found.Disk.Stored = w.backup.revision()
+	if w.isStoreKnown() && w.backup().cluster == m.disk.cluster {
+		found.Disk.Stored = w.backup().revision()
 	}
 	return found
 }

@@ -17,6 +17,8 @@ import (
 //  2. Hiding a fact never makes the verdict more confident.
 //  3. A repair ends: healthy, or with a named task for a person.
 //  4. There is no restore and no question where the facts show that a start or a replacement loses nothing.
+//  5. A cluster that is called healthy with all stores present lacks no stored write, unless a person has given it up
+//     while its store was there.
 
 // givenUpIn returns the acknowledged writes that a remedy has given up: a cluster that it has opened lacks them, or
 // they have left the data dirs.
@@ -35,6 +37,15 @@ func (w *World) onlyOn(names []string) []write {
 	return without(w.onDisks(), others.onDisks())
 }
 
+// hidesFork reports whether a disk has reached the revision of the backup by other writes.
+func (w *World) hidesFork() bool {
+	return w.isStoreKnown() && slices.ContainsFunc(w.members, func(m *member) bool {
+		backup := w.backup()
+		reaches := m.disk != nil && m.disk.cluster == backup.cluster && m.disk.revision() >= backup.revision()
+		return reaches && len(without(backup.writes(), m.disk.writes())) > 0
+	})
+}
+
 func losesNothing(c diagnosis.Cause) bool {
 	return c.Remedy != nil && c.Remedy.Loses == diagnosis.NoLoss
 }
@@ -42,8 +53,16 @@ func losesNothing(c diagnosis.Cause) bool {
 // checkLoss checks invariant 1 after a remedy.
 func (p *Play) checkLoss(before *World, c diagnosis.Cause) {
 	w := p.World
-	if lost := without(before.givenUpIn(w), p.waived); len(lost) > 0 && !p.isAsked {
+	excused := p.waived
+	if c.Remedy.Action == diagnosis.StartMembers && before.hidesFork() { // the comparison after the start must find it
+		excused = slices.Concat(excused, w.backup().writes())
+	}
+	if lost := without(before.givenUpIn(w), excused); len(lost) > 0 && !p.isAsked {
 		p.violate(1, "the writes %v are given up without a question", lost)
+	}
+	if p.isAsked && before.isStoreKnown() {
+		inQuestion := before.givenUpIn(w)
+		p.dropped = append(p.dropped, without(inQuestion, without(inQuestion, before.backup().writes()))...)
 	}
 	if before.leader() != nil || w.leader() == nil {
 		return
@@ -55,7 +74,7 @@ func (p *Play) checkLoss(before *World, c diagnosis.Cause) {
 	if lost := w.lacks(before.acknowledged); len(lost) > 0 && !isStated && !before.hasLiar {
 		p.violate(1, "the writes %v are lost, and the stated loss is %q", lost, c.Remedy.Loses)
 	}
-	isAnyUnseen := !before.isStoreKnown() && before.store != StoreNone ||
+	isAnyUnseen := before.isAnyStoreUnseen() ||
 		slices.ContainsFunc(before.members, func(m *member) bool { return m.isGone })
 	if isAnyUnseen && losesNothing(c) {
 		p.violate(1, "nothing is said to be lost, although a copy is unseen")
@@ -65,20 +84,23 @@ func (p *Play) checkLoss(before *World, c diagnosis.Cause) {
 	}
 }
 
-// checkVerdict checks invariant 1 at the end of a repair.
+// checkVerdict checks the invariants 1 and 5 at the end of a repair.
 func (p *Play) checkVerdict(result repair.Result) {
 	w := p.World
 	if result.Verdict() != diagnosis.Healthy {
 		return
 	}
 	isOutside := func(m *member) bool { return !m.serves || m.disk.cluster != w.leader().disk.cluster }
+	forgotten := without(w.lacks(w.stored.writes()), p.dropped)
 	switch {
 	case slices.ContainsFunc(w.members, isOutside):
 		p.violate(1, "it is called healthy, and a member does not serve")
-	case !w.isStoreKnown() && w.store != StoreNone:
+	case w.isAnyStoreUnseen():
 		p.violate(1, "it is called healthy, although the store is unseen")
 	case len(w.lacks(w.readable())) > 0:
 		p.violate(1, "it is called healthy, and lacks the writes %v", w.lacks(w.readable()))
+	case len(forgotten) > 0:
+		p.violate(5, "it is called healthy, and lacks the stored writes %v", forgotten)
 	}
 }
 
@@ -86,7 +108,7 @@ func (p *Play) checkVerdict(result repair.Result) {
 func (p *Play) checkHiding(f diagnosis.Facts) {
 	hide := map[string]func(*diagnosis.Facts){
 		"the stores": func(f *diagnosis.Facts) {
-			f.Stores, f.WentBack = holdings.Summary{Unseen: []string{"store main does not answer"}}, nil
+			f.Stores, f.WentBack, f.Missed = holdings.Summary{Unseen: []string{"store main does not answer"}}, nil, nil
 			for i := range f.Members {
 				f.Members[i].Disk.Stored = 0
 			}
@@ -154,7 +176,7 @@ func (p *Play) checkEconomy(d diagnosis.Diagnosis, known repair.Known) {
 	isRefused := slices.ContainsFunc(w.members, (*member).isRefusing)
 	for _, c := range d.Causes {
 		switch {
-		case c.Remedy == nil || w.unfinished != nil:
+		case c.Remedy == nil, w.unfinished != nil, c.Kind == diagnosis.MissingWrites:
 		case c.Kind != diagnosis.Stopped && isRefused:
 			p.violate(4, "%s is proposed while a member refuses the login", c.Remedy.Command())
 		case c.Remedy.Condition == "" && c.Remedy.Action != diagnosis.Restore:
@@ -187,7 +209,9 @@ func (w *World) canStartWithoutLoss(known repair.Known) bool {
 		return !m.isGone && m.disk != nil && m.disk.cluster == cluster && m.disk.since > 0
 	})
 	isUnread := func(m *member) bool { return m.isGone && !slices.Contains(known.Gone, m.name) }
-	if len(witnesses) == 0 || !w.isStoreKnown() && slices.ContainsFunc(w.members, isUnread) {
+	areStoresWitness := w.isStoreKnown() && !w.isSecondAway && w.backup().cluster == cluster
+	isUnconfirmed := !areStoresWitness && slices.ContainsFunc(w.members, isUnread)
+	if len(witnesses) == 0 || isUnconfirmed {
 		return false
 	}
 	if voters := len(witnesses[0].disk.voters); voters-len(witnesses) >= lineage.Majority(voters) {
@@ -229,8 +253,8 @@ func (w *World) canStartWithoutLoss(known repair.Known) bool {
 // the cluster has all their writes, and those of the stores.
 func (w *World) canRejoinWithoutLoss(c diagnosis.Cause) bool {
 	leader := w.leader().disk
-	if len(c.Members) == 0 || w.isStoreKnown() && len(w.lacks(w.backup.writes())) > 0 {
-		return w.isStoreKnown() && w.backup.cluster == leader.cluster && len(w.lacks(w.readable())) == 0
+	if len(c.Members) == 0 || w.isStoreKnown() && len(w.lacks(w.backup().writes())) > 0 {
+		return w.isStoreKnown() && w.backup().cluster == leader.cluster && len(w.lacks(w.readable())) == 0
 	}
 	m := w.member(c.Members[0])
 	isKnownCause := !m.dies || m.deathLine != nil

@@ -25,6 +25,7 @@ type Play struct {
 	gone       []string
 	isAsked    bool    // the person has confirmed the condition of the present remedy
 	waived     []write // the person has said that no one needs them
+	dropped    []write // the person has given them up, and could see that a store has them
 }
 
 // A Call is one call of requorum repair.

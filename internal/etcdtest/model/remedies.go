@@ -31,6 +31,8 @@ func (w *World) apply(c diagnosis.Cause) (started map[string]string, err error) 
 		return nil, w.prove()
 	case remedy.Action == diagnosis.StartMembers:
 		return w.start(c.Members), nil
+	case remedy.Action == diagnosis.RestoreKeys:
+		return nil, w.putBack(remedy.Source.At)
 	case remedy.Action == diagnosis.ReplaceMember:
 		return nil, w.replace(w.member(remedy.Member))
 	case remedy.Action == diagnosis.Restore && remedy.Purpose == diagnosis.ToFinishRun:
@@ -90,7 +92,7 @@ func (w *World) restore(command advice.Command, gone []string) error {
 		voters = append(voters, m.name)
 	}
 	cluster := fmt.Sprint("restored", len(w.history))
-	w.history, w.queued = append(w.history, cluster), nil
+	w.history, w.queued, w.opened = append(w.history, cluster), nil, w.lineOfRestore(cluster, source)
 	for _, m := range members {
 		*m = member{name: m.name, disk: found(cluster, voters, append(source.writes(), 0)), runs: true, refuses: m.refuses}
 	}
@@ -106,7 +108,7 @@ func (w *World) namedSource(command advice.Command) *disk {
 		}
 	}
 	if slices.Contains(command.Flags, advice.At("b1")) {
-		return w.backup
+		return w.backup()
 	}
 	return nil
 }
@@ -118,7 +120,7 @@ func (w *World) prove() error {
 		return ErrUnproven
 	}
 	if w.store != StoreAway && w.store != StoreQueued { // the backup also lands in a mount point
-		w.backup, w.store = w.leader().disk.clone(), StoreCurrent
+		w.stored, w.store = w.stored.with(w.opened, w.leader().disk.clone()), StoreCurrent
 	}
 	return nil
 }
@@ -137,18 +139,20 @@ func (w *World) chooseSource(members []*member) (*disk, error) {
 	lineage.Rank(f.Disks)
 	var source *disk
 	if w.isStoreKnown() {
-		f.Stores.Latest, source = w.latest(), w.backup
+		f.Stores.Latest, source = w.latest(), w.backup()
 	}
 	if best := decide.Choose(f); best != nil {
 		source = w.member(best.Name).disk
 	}
 	switch {
-	case source == nil || len(source.writes()) == 0:
+	case source == nil:
 		return nil, ErrNothing
+	case len(source.writes()) == 0:
+		return nil, errors.New("the restore chooses a disk that was started empty")
 	case decide.Assess(f, decide.Request{Action: decide.Restore, Cluster: clusterName}).Err() != nil:
 		return nil, ErrChoice
-	case w.isStoreKnown() && source != w.backup && len(without(source.writes(), w.backup.writes())) == 0:
-		source = w.backup // the disk has turned out to be behind
+	case w.isStoreKnown() && source != w.backup() && len(without(source.writes(), w.backup().writes())) == 0:
+		source = w.backup() // the disk has turned out to be behind
 	}
 	for _, m := range members {
 		isForked := m.disk != nil && len(without(m.disk.writes(), source.writes())) > 0 &&
@@ -157,7 +161,7 @@ func (w *World) chooseSource(members []*member) (*disk, error) {
 			return nil, ErrChoice
 		}
 	}
-	if w.isStoreKnown() && len(without(w.backup.writes(), source.writes())) > 0 {
+	if w.isStoreKnown() && !w.isAfterBackup(source) && len(without(w.backup().writes(), source.writes())) > 0 {
 		return nil, ErrChoice
 	}
 	return source, nil

@@ -5,7 +5,7 @@
 // restore then replaces that cluster. The old store has a backup of this moment. Disks from an earlier time end after
 // batch 2, stale ones after batch 3, and a current store also has the batches 4 and 5. Then all members stop, each gets
 // the disk of its value, and those that run are started, the empty ones first. Each cluster that has a quorum takes one
-// more batch.
+// more batch. After the repair, [Play.Continue] lets a store return, takes a backup, or begins a second outage.
 //
 // TestStates in e2e/hosts builds such worlds on real members, and compares them with the model.
 package model
@@ -69,6 +69,8 @@ var Stores = []Store{StoreCurrent, StoreOld, StoreAway, StoreUnmounted, StoreNon
 type State struct {
 	Members []Value
 	Store   Store
+	// Second is what a second store has, which is away; or "". Both it and Store are then [StoreCurrent] or [StoreOld].
+	Second Store
 }
 
 func (s State) String() string {
@@ -76,7 +78,12 @@ func (s State) String() string {
 	for _, v := range s.Members {
 		values = append(values, string(v))
 	}
-	return fmt.Sprintf("%s; store %s", strings.Join(values, ", "), s.Store)
+
+	text := fmt.Sprintf("%s; store %s", strings.Join(values, ", "), s.Store)
+	if s.Second != "" {
+		text += fmt.Sprintf("; a second store is %s and away", s.Second)
+	}
+	return text
 }
 
 func (s State) names() (all []string) {
@@ -114,7 +121,7 @@ func Enumerate(voters int, values []Value) (states []State) {
 	extend = func(members []Value, from int) {
 		if len(members) == voters {
 			for _, store := range Stores {
-				states = append(states, State{slices.Clone(members), store})
+				states = append(states, State{Members: slices.Clone(members), Store: store})
 			}
 			return
 		}

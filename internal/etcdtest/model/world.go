@@ -7,6 +7,7 @@ import (
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // A member is one machine.
@@ -31,10 +32,14 @@ func (m *member) isRefusing() bool { return m.isReady && m.refuses }
 // A World has members, stores, and the truth about the writes.
 type World struct {
 	members []*member
-	store   Store
-	backup  *disk    // the newest one, with its captured changes
-	queued  *disk    // what the queue has, or nil
-	history []string // the ids of the clusters, of which a recorded restore has built each but the first
+	history []string // the ids of the clusters, of which a restore has built each but the first
+
+	store        Store // the state of store main
+	isSecondAway bool
+	stored       archive      // what the stores have that answer
+	absent       archive      // what the store has that is away, or is not mounted
+	queued       *disk        // what the queue has, or nil
+	opened       catalog.Line // by the last restore
 
 	acknowledged []write
 	// hasLiar means that a member has forgotten writes and looks like one that has not, so that no fact can show a loss.
@@ -81,17 +86,29 @@ func New(s State) *World {
 		}
 		w.members = append(w.members, m)
 	}
-	w.backup = current
-	if s.Store == StoreOld {
-		w.backup = begun
-	} else if s.Store == StoreQueued {
-		w.queued = current
-	}
+	w.fillStores(s, begun, current)
 	isMinority := len(begun.voters)-s.count(Stale, Lagging, Deposed) >= lineage.Majority(len(begun.voters))
 	hasNoTraceOfRestore := s.count(Back, Replaced) > 0 && s.count(Back, Replaced, Wiped, Empty, Gone) == len(s.Members)
 	w.hasLiar = s.count(Earlier) > 0 || !isMinority || hasNoTraceOfRestore
 	w.settle()
 	return w
+}
+
+// fillStores gives the stores and the queue the old backup or the current one.
+func (w *World) fillStores(s State, old, current *disk) {
+	backups := map[Store]*disk{StoreOld: old, StoreCurrent: current}
+	switch s.Store {
+	case StoreOld, StoreCurrent:
+		w.stored = newArchive(backups[s.Store])
+	case StoreAway, StoreUnmounted:
+		w.absent = newArchive(current)
+	case StoreQueued: // the queue is delivered when the store returns
+		w.absent, w.queued = newArchive(current), current
+	}
+
+	if s.Second != "" {
+		w.absent, w.isSecondAway = newArchive(backups[s.Second]), true
+	}
 }
 
 func (w *World) clone() *World {
@@ -203,8 +220,6 @@ func (w *World) lacks(writes []write) []write {
 	return writes
 }
 
-func (w *World) isStoreKnown() bool { return w.store == StoreCurrent || w.store == StoreOld }
-
 // onDisks returns the acknowledged writes that the present data dirs have, as far as they can be read.
 func (w *World) onDisks() (writes []write) {
 	for _, m := range w.members {
@@ -215,10 +230,18 @@ func (w *World) onDisks() (writes []write) {
 	return without(writes, without(writes, w.acknowledged))
 }
 
-// readable returns the acknowledged writes of all copies that can be read.
+// isAfterBackup reports whether a restore has built the cluster of a disk after the newest backup. Its raised revision
+// hides what it lacks of that backup.
+func (w *World) isAfterBackup(d *disk) bool {
+	return d != nil && w.isStoreKnown() && slices.Index(w.history, d.cluster) > slices.Index(w.history, w.backup().cluster)
+}
+
+// readable returns the acknowledged writes of all copies that can be read. A backup from before the cluster on the
+// disks is left to invariant 5.
 func (w *World) readable() []write {
-	if w.isStoreKnown() {
-		return append(w.onDisks(), w.backup.writes()...)
+	isReplaced := slices.ContainsFunc(w.members, func(m *member) bool { return w.isAfterBackup(m.disk) })
+	if w.isStoreKnown() && !isReplaced {
+		return append(w.onDisks(), w.backup().writes()...)
 	}
 	return w.onDisks()
 }
