@@ -24,7 +24,7 @@ var fixedStories = map[int]fixedStory{
 		s.addStore()
 		s.loseWithNewestStore()
 	}},
-	30001: {name: "the only store returns", members: 1, do: (*site).loseWithNewestStore},
+	30001: {name: "the only store returns", members: 1, do: (*site).giveUpMissedWrites},
 	30002: {name: "the store returns during a second outage", members: 1, do: func(s *site) {
 		s.loseWithNewestStore()
 		s.crash(s.Members...)
@@ -83,6 +83,22 @@ var fixedStories = map[int]fixedStory{
 	// A second writer is seen.
 	30010: {name: "a clone writes more", members: 1, hasCapture: true, do: func(s *site) { s.loseAfterClone(1, 4) }},
 	30011: {name: "a clone writes less", members: 1, hasCapture: true, do: func(s *site) { s.loseAfterClone(4, 1) }},
+}
+
+// giveUpMissedWrites follows the writes that a restore did not see, through the retention to their acknowledgement.
+func (s *site) giveUpMissedWrites() {
+	s.loseWithNewestStore()
+	s.toggleStore()
+	s.backUpAndCheck()
+
+	missed := s.ids['b'][1]
+	s.protected[missed] = true
+	s.run("expire", "dcs", "--now", "--yes", "--accept-unusual")
+
+	s.run("runs", "acknowledge", "dcs", "writes@"+missed)
+	if s.run("check", "dcs", "--wait", "0").Code != 0 {
+		s.violate(4, "check is not OK after missed writes were acknowledged", "")
+	}
 }
 
 // restartOneEmpty loses all disks, and starts one of several members.
