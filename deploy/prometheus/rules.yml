@@ -97,14 +97,6 @@ groups:
           description: It may have been started empty. FIRST, if the last primary of Patroni is away or was replaced, stop Patroni and PostgreSQL there, and copy its data directory. Then run requorum repair.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-cluster-went-back
 
-      - alert: RequorumTwoWriters
-        expr: max by (cluster) (requorum_problem{name="two_writers"}) == 1
-        labels: {severity: critical, page: "true"}
-        annotations:
-          summary: "{{ $labels.cluster }}: two machines store different changes under this name"
-          description: One may be a clone of the other. Run requorum status, which names both.
-          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#two-machines-store-different-changes
-
       - alert: RequorumBackupsTampered
         expr: max by (cluster) (requorum_problem{name="tampered"}) == 1
         labels: {severity: critical, page: "true"}
@@ -236,6 +228,14 @@ groups:
           summary: "{{ $labels.cluster }}: a restore holds scheduled work for hours"
           description: No scheduled backup is taken and nothing is expired until it is finished or undone.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#a-restore-is-under-way
+
+      - alert: RequorumTwoWriters
+        expr: max by (cluster) (requorum_problem{name="two_writers"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}: two machines store different changes under this name"
+          description: One may be a clone of the other. Run requorum status, which names both.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#two-machines-store-different-changes
 
       - alert: RequorumRestoreUnproven
         expr: max by (cluster) (requorum_problem{name=~"restore_verdict|missing_writes"})

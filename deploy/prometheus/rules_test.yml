@@ -750,7 +750,7 @@ tests:
       - eval_time: 7m
         alertname: RequorumTwoWriters
         exp_alerts:
-          - exp_labels: {cluster: dcs, page: "true", severity: critical}
+          - exp_labels: {cluster: dcs, severity: critical}
             exp_annotations:
               summary: 'dcs: two machines store different changes under this name'
               description: 'One may be a clone of the other. Run requorum status, which names both.'
