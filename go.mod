@@ -2,6 +2,9 @@ module github.com/requorum/requorum
 
 go 1.26.0
 
+// A release copies the manual there, with its example.
+ignore ./bin
+
 require (
 	filippo.io/age v1.3.2
 	github.com/Azure/azure-sdk-for-go/sdk/azcore v1.23.3
