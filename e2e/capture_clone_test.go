@@ -172,3 +172,30 @@ func TestClonedMachineOutlastsARestore(t *testing.T) {
 	c.lose()
 	repair()
 }
+
+// A killed restore continues with the history that was chosen, although the other one is longer. Released versions
+// cannot tell them apart, and must leave the run alone.
+func TestClonedMachineAndKilledRestore(t *testing.T) {
+	c := newClonedSite(t, func(*clonedSite) {})
+	c.write(c.site, "/production/", 3)
+	c.write(c.staging, "/staging/", 20)
+	want := c.rows()
+	c.serve.Kill(t)
+	c.stagingServe.Kill(t)
+	c.lose()
+	c.cluster = "" // the first releases do not know these settings
+	c.configure()
+
+	refused := c.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "staging")
+	c.killed("stop", command.Offers(refused.Stderr)[0].Args...)
+	for _, commit := range command.ReleasesSince(command.FirstRelease) {
+		released := c.in(t)
+		released.program = command.AtCommit(t, commit)
+		released.run("restore", "dcs", "--yes").Exits(t, command.ExitError, "newer requorum (format 10)")
+	}
+
+	if r := c.restore(); !r.Resumed {
+		t.Errorf("the run was not continued: %+v", r)
+	}
+	etcdtest.MustEqual(t, want, c.rows())
+}
