@@ -187,7 +187,10 @@ func TestClonedMachineAndKilledRestore(t *testing.T) {
 	c.configure()
 
 	refused := c.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "staging")
-	c.killed("stop", command.Offers(refused.Stderr)[0].Args...)
+	run, halted := c.haltAfter("stop", command.Offers(refused.Stderr)[0].Args...)
+	run.Kill(t)
+	halted.Release()
+
 	for _, commit := range command.ReleasesSince(command.FirstRelease) {
 		released := c.in(t)
 		released.program = command.AtCommit(t, commit)
