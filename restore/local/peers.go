@@ -35,7 +35,7 @@ func (p *memberDirs) inspectPeers(ctx context.Context, use placeUse) *peers.View
 
 	flags, user, err := p.findListeners(ctx, use.processes)
 	if err == nil {
-		view.Listen = flags.ListenPeer
+		view.Listen = p.findListenPeer(ctx, use, flags)
 		view.IsListening, view.IsSilent = p.probeOwnPort(ctx, flags, user)
 	}
 	dialing.Wait()
@@ -60,6 +60,23 @@ func (p *memberDirs) inspectPeers(ctx context.Context, use placeUse) *peers.View
 		}
 	}
 	return view
+}
+
+// findListenPeer returns etcd's own --listen-peer-urls, or nil if they are unknown. reached is from findListeners.
+func (p *memberDirs) findListenPeer(ctx context.Context, use placeUse, reached *restore.Flags) []string {
+	if !p.member.ServiceProperties().HasDockerNetwork {
+		return reached.ListenPeer
+	}
+
+	// The URLs at which a container is reached have the scheme of the configuration, which can be wrong.
+	inside, _ := p.readProcessFlags(ctx, use.processes)
+	if inside == nil {
+		inside = p.service().forecast(ctx).Flags
+	}
+	if inside == nil {
+		return nil
+	}
+	return inside.ListenPeer
 }
 
 // readStoredPeers returns a view with the URLs in the member's database, if that can be read.
