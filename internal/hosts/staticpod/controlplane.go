@@ -98,7 +98,12 @@ func ReadStoppedControlPlane(manifests string) *kubeadm.Host {
 	}
 
 	// Kubespray has ssl in the place of pki.
-	if read("controller-manager.conf", "pki/apiserver.crt", "ssl/apiserver.crt") == nil {
+	marks := []string{"controller-manager.conf", "pki/apiserver.crt", "ssl/apiserver.crt"}
+	isInstalled := slices.ContainsFunc(marks, func(name string) bool {
+		_, err := os.Lstat(filepath.Join(filepath.Dir(manifests), name)) // an unreadable file counts, too
+		return err == nil
+	})
+	if !isInstalled {
 		return nil
 	}
 	return &kubeadm.Host{LacksManifest: true, CA: read("pki/ca.crt", "ssl/ca.crt"),
