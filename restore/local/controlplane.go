@@ -23,7 +23,7 @@ func inspectControlPlane(s restore.Service, held ...string) *kubeadm.Host {
 	h := staticpod.ReadControlPlane(append([]string{dir}, held...)...)
 
 	// Beside a stacked etcd, restore-files and kubeadm write lost manifests again, and a restore always waits.
-	if h != nil || s.StaticPod != "" {
+	if h != nil || s.Kind().Properties().HasControlPlane {
 		return h
 	}
 	return staticpod.ReadStoppedControlPlane(dir)

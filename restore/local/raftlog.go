@@ -157,7 +157,7 @@ func (p *memberDirs) findUnreadFile(member, wal string) (found string) {
 			case err != nil:
 				found = err.Error()
 			case !e.Type().IsRegular(), matches(memberFiles, member, path), matches(logFiles, wal, path):
-			case p.member.Service.Pod != nil && (e.Name() == idFile || e.Name() == joinFile):
+			case p.member.ServiceProperties().SharesOnlyVolume && (e.Name() == idFile || e.Name() == joinFile):
 			case disk.IsSameFile(path, u.Live+strings.TrimPrefix(path, u.Before)): // see linkOtherFiles
 			default:
 				found = path + ", which is neither etcd's database nor its log: move it away"

@@ -213,8 +213,8 @@ func (s systemd) stop(ctx context.Context) error {
 		}
 		// Someone who starts the unit at this moment cancels its stop. That start fails, as it is forbidden; the unit
 		// may be down, or not.
-		if p, lookErr := s.show(ctx, "ActiveState"); lookErr == nil && p.Get("ActiveState") != "" &&
-			!p.IsUp() {
+		now, lookErr := s.show(ctx, "ActiveState")
+		if lookErr == nil && !now.IsUp() {
 			return nil
 		}
 		if time.Since(begun) > cancelTimeout {

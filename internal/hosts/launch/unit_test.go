@@ -14,8 +14,7 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-// systemctlText is what systemctl show prints for a unit, with the values that a test gives; %s is a directory of the
-// test.
+// systemctlText is what systemctl show prints for a unit, before the values that a test adds.
 const systemctlText = `Id=etcd.service
 LoadState=loaded
 NeedDaemonReload=no

@@ -140,7 +140,7 @@ func readInstalled(place string) (nodes []settings) {
 	return nodes
 }
 
-// SettingsOf returns the settings of a process. Its data dir is a path of this machine, also if the process runs in
+// settingsOf returns the settings of a process. Its data dir is a path of this machine, also if the process runs in
 // a container.
 func settingsOf(proc procs.Process) (s settings) {
 	env := map[string]string{}

@@ -1,12 +1,6 @@
 package procs
 
-import (
-	"fmt"
-	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
-)
+import "path/filepath"
 
 // A Process is what another process shows of itself. Fields that this process may not read are empty.
 type Process struct {
@@ -32,15 +26,4 @@ func (p Process) Path(name string) string {
 		name = filepath.Join(p.Cwd, name)
 	}
 	return p.Root + filepath.Clean(name)
-}
-
-// ParentOf returns the parent of a process, or 0.
-func ParentOf(pid int) int {
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
-	if len(fields) < 2 {
-		return 0
-	}
-	parent, _ := strconv.Atoi(fields[1])
-	return parent
 }

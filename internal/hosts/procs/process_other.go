@@ -35,6 +35,8 @@ func StartTime(int) string { return "" }
 
 func Age(int) time.Duration { return 0 }
 
+func ParentOf(int) int { return 0 }
+
 func IsSuspended(int) bool { return false }
 
 // IsAlive reports whether a process exists. A process that has ended and waits for its parent does not count.

@@ -24,28 +24,41 @@ func BootID() string {
 	return strings.TrimSpace(string(b))
 }
 
-// StartTime returns the start of a process in clock ticks since boot, or "".
-func StartTime(pid int) string {
+// The numbers of fields in /proc/PID/stat, as in proc_pid_stat(5).
+const (
+	statState  = 3
+	statParent = 4
+	statStart  = 22
+)
+
+// readStat returns a field of /proc/PID/stat that follows the command, or "" if there is no such field.
+func readStat(pid, number int) (string, error) {
 	b, err := readProc(pid, "stat")
 	if err != nil {
-		return ""
+		return "", err
 	}
-	// The command, in parentheses, may hold anything; field 22 is the 20th after it.
+
+	// The command, in parentheses, may contain any character.
 	fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
-	if len(fields) < 20 {
-		return ""
+	if number-statState >= len(fields) {
+		return "", nil
 	}
-	return fields[19]
+	return fields[number-statState], nil
+}
+
+// StartTime returns the start of a process in clock ticks since boot, or "".
+func StartTime(pid int) string {
+	ticks, _ := readStat(pid, statStart)
+	return ticks
 }
 
 // IsAlive reports whether a process exists. A process that has ended and waits for its parent does not count.
 func IsAlive(pid int) bool {
-	b, err := readProc(pid, "stat")
+	state, err := readStat(pid, statState)
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ESRCH)
 	}
-	fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
-	return len(fields) == 0 || (fields[0] != "Z" && fields[0] != "X")
+	return state != "Z" && state != "X"
 }
 
 // Age returns how long ago a process was started, or 0 if that is unknown.
@@ -61,15 +74,15 @@ func Age(pid int) time.Duration {
 
 // IsSuspended reports whether a signal such as SIGSTOP keeps a process from running.
 func IsSuspended(pid int) bool {
-	b, _ := readProc(pid, "stat") // a process that has ended is not suspended
-	return bytes.HasPrefix(b[bytes.LastIndexByte(b, ')')+1:], []byte(" T "))
+	state, _ := readStat(pid, statState) // a process that has ended is not suspended
+	return state == "T"
 }
 
-// isChild reports whether this process has started the one with this pid.
-func isChild(pid int) bool {
-	b, _ := readProc(pid, "stat") // a process that has ended is no child
-	fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
-	return len(fields) > 1 && fields[1] == strconv.Itoa(os.Getpid())
+// ParentOf returns the parent of a process, or 0.
+func ParentOf(pid int) int {
+	field, _ := readStat(pid, statParent)
+	parent, _ := strconv.Atoi(field)
+	return parent
 }
 
 // OpenFiles calls f with the number and the target of each open file of a process until f returns true. It does nothing

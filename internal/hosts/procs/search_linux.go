@@ -66,7 +66,7 @@ func scan(how func(pid int) string) ([]restore.Process, error) {
 // are closed, the child has the command line of this process, or none.
 func findOwnFile(pid int, dirs []string, db os.FileInfo) string {
 	how := findOpenFile(pid, dirs, db)
-	if how == "" || !isChild(pid) {
+	if how == "" || ParentOf(pid) != os.Getpid() {
 		return how
 	}
 	if argv := cmdline(pid); len(argv) == 0 || slices.Equal(argv, os.Args) {
@@ -98,14 +98,19 @@ func findOpenFile(pid int, dirs []string, db os.FileInfo) (how string) {
 
 // isNamesake reports whether an open file of a process in another mount namespace only has the path of a file here.
 func isNamesake(pid int, fd, path string) bool {
-	proc := fmt.Sprint("/proc/", pid)
-	theirs, err := os.Readlink(proc + "/ns/mnt")
-	if ours, _ := os.Readlink("/proc/self/ns/mnt"); err != nil || theirs == ours {
+	if !HasOtherNamespace(pid, "mnt") {
 		return false
 	}
-	open, err := os.Stat(proc + "/fd/" + fd)
-	here, hereErr := os.Stat(path)
-	return err == nil && (errors.Is(hereErr, fs.ErrNotExist) || hereErr == nil && !os.SameFile(open, here))
+	open, err := os.Stat(fmt.Sprintf("/proc/%d/fd/%s", pid, fd))
+	if err != nil {
+		return false
+	}
+
+	here, err := os.Stat(path)
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	return !os.SameFile(open, here)
 }
 
 // Mentions reports whether the command line of a process contains inArgs, or its environment contains inEnv. It is a

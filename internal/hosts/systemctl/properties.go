@@ -27,7 +27,7 @@ func parseProperties(text string) Properties {
 	return found
 }
 
-// IsUp reports whether the unit's processes run or will be restarted by systemd.
+// IsUp reports whether the unit's processes run or will be restarted by systemd. An unknown state counts as up.
 func (p Properties) IsUp() bool {
 	state := p.Get("ActiveState")
 	return state != "inactive" && state != "failed"
