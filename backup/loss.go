@@ -110,8 +110,12 @@ func findUnmarkedLoss(ctx context.Context, repo *repository.Repository, verdicts
 // keepLast keeps the last backup before the loss, and protects it unless this is a dry run.
 func (l *keyLoss) keepLast(ctx context.Context, repo *repository.Repository, verdicts []Verdict, dryRun bool,
 	log *slog.Logger) {
-	why := fmt.Sprintf("last backup before a loss of keys: it has %d; if the loss is right: %s",
-		l.keys, advice.Mention(ctx, "keep", "--release", repo.Cluster(), l.last.ID))
+	explain := func(call advice.Call) string {
+		return fmt.Sprintf("last backup before a loss of keys: it has %d; if the loss is right: %s",
+			l.keys, call.Mention("keep", "--release", repo.Cluster(), l.last.ID))
+	}
+
+	why := explain(advice.CallOf(ctx))
 	for i := range verdicts {
 		if v := &verdicts[i]; v.Snapshot.ID == l.last.ID {
 			v.Keep, v.Reasons = true, []string{why}
@@ -122,7 +126,10 @@ func (l *keyLoss) keepLast(ctx context.Context, repo *repository.Repository, ver
 	}
 	log.Warn("a backup is protected from now on: "+why, "backup", l.last.ID)
 	keep := catalog.BackupMark{Kind: catalog.MarkKeep, Backup: l.last.ID}
-	if _, err := putMark(ctx, repo, keep, why); err != nil { // without any mark, the next expiry finds the loss again
+
+	// Other machines read the mark, so it lacks the options of this call.
+	_, err := putMark(ctx, repo, keep, explain(nil))
+	if err != nil { // without any mark, the next expiry finds the loss again
 		log.Warn("not every store knows that a backup is protected", "backup", l.last.ID, "error", err)
 	}
 }
