@@ -113,12 +113,17 @@ func decideAdmission(f admissionFacts) admission {
 	canRelease := c.best != nil && !c.isBarred()
 	areMissingGone := areAllAt(c.missing, f.gone) // false if no node is missing
 	if canRelease && f.hasWaited {
-		if areMissingGone {
+		if areMissingGone && !c.doubtsOtherNode() {
 			return admission{action: releaseWithoutGone, choice: c}
 		}
 		if f.givesUp && !f.missingMayCome {
 			return admission{action: releaseUnverified, choice: c}
 		}
+	}
+
+	// If only a doubt about another node remains, no one should be asked to start the nodes that are gone.
+	if areMissingGone && c.doubtsOtherNode() {
+		c.missing = nil
 	}
 
 	// No node is released now. If no node answers at all, the flag would end the hold instead of releasing a node.

@@ -80,6 +80,11 @@ func TestDecideAdmission(t *testing.T) {
 			facts: admissionFacts{hasWaited: true, gone: onlyA},
 			want:  releaseWithoutGone,
 		},
+		"a gone node does not explain a node without a name": {
+			nodes: []contender{silentA, replicaB, db("c", at(3, 60), withoutName)},
+			facts: admissionFacts{hasWaited: true, gone: onlyA},
+			want:  awaitCertainty,
+		},
 		"only one of two missing nodes is gone": {
 			nodes:   []contender{silentA, replicaB, db("c", unanswering)},
 			facts:   admissionFacts{hasWaited: true, gone: onlyA},

@@ -27,6 +27,17 @@ func (c choice) isBarred() bool {
 	return c.doubt.kind == promotionForbidden || c.doubt.kind == rivalHistories
 }
 
+// doubtsOtherNode reports whether the doubt is about the rows of a certain node that is not among the missing ones.
+func (c choice) doubtsOtherNode() bool {
+	if c.doubt.kind != missedPromotion {
+		return c.doubt.kind == unnamedNode
+	}
+
+	promoted := c.doubt.promotion.Leader
+	mayBePromoted := func(n contender) bool { return n.knownName == promoted || n.knownName == "" }
+	return promoted != "" && !slices.ContainsFunc(c.missing, mayBePromoted)
+}
+
 // A doubt is a reason against a release that the answers of the nodes show.
 type doubt struct {
 	kind      doubtKind

@@ -37,7 +37,7 @@ func (m *memory) see(at position) {
 func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contender) {
 	leader := string(s.scope.value("leader"))
 	for _, w := range s.answers {
-		n := contender{nodeState: nodeState{URL: w.base}, label: w.label(), err: w.err}
+		n := contender{nodeState: nodeState{URL: w.base}, label: w.label(), knownName: w.knownName(), err: w.err}
 		if w.err == nil {
 			n.nodeState, n.presumed = w.nodeState(w.knownName()), w.name != w.knownName()
 			n.leads = n.Name == leader && w.isPrimary() && w.lock.holds
@@ -69,9 +69,9 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 		if answered || m.XlogLocation <= 0 || s.isSilent(name) && r.about(baseOf(m.APIURL)).answered {
 			continue // the registration of a node that has fallen silent is old
 		}
-		n := contender{label: name, err: errors.New("only its registration is known"), nodeState: nodeState{
-			Name: name, Role: m.Role, State: m.State, NoFailover: m.Tags.nofailover(),
-			Position: position{Timeline: m.Timeline, LSN: uint64(m.XlogLocation)}}}
+		n := contender{label: name, knownName: name, err: errors.New("only its registration is known")}
+		n.nodeState = nodeState{Name: name, Role: m.Role, State: m.State, NoFailover: m.Tags.nofailover(),
+			Position: position{Timeline: m.Timeline, LSN: uint64(m.XlogLocation)}}
 		n.leads, n.lastSeen = name == leader && n.isPrimary(), n.Position
 		nodes = append(nodes, n)
 	}

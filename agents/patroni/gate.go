@@ -177,10 +177,13 @@ func (w answer) knownName() string { return cmp.Or(w.name, w.expected) }
 // label names a node for a person, also one that is not registered.
 func (w answer) label() string {
 	if w.name == "" && w.expected != "" && w.host != "" {
-		return w.expected + " (" + w.base + ")"
+		return labelUnregistered(w.expected, w.base)
 	}
 	return cmp.Or(w.knownName(), w.base)
 }
+
+// labelUnregistered returns the label of a node that has not confirmed its name. hold.Replaced stores this form.
+func labelUnregistered(name, url string) string { return name + " (" + url + ")" }
 
 // askScopeInfo asks all agents at once for what they know of the scope, and merges their answers.
 func (a *Scope) askScopeInfo(ctx context.Context) scopeInfo {

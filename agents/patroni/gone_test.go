@@ -29,3 +29,19 @@ func TestGoneGivesUpNoOtherNode(t *testing.T) {
 		}
 	}
 }
+
+// db1 is gone, and db2 is a replica on timeline 3.
+func TestGoneSettlesOnlyItsOwnPromotion(t *testing.T) {
+	for promoted, want := range map[string]string{"db1": "db2", "": "db2", "db9": "paused"} {
+		t.Run(promoted, func(t *testing.T) {
+			w := newWorld(t, agents.Options{}, nil, replicaAt(3, 100))
+			w.base.Then = promotion{Timeline: 4, Leader: promoted}
+			w.done.Gone = [][]string{{"db1"}}
+			w.again()
+			w.expect(20, want)
+
+			w.again("main")
+			w.expect(20, "db2")
+		})
+	}
+}

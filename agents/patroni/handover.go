@@ -55,7 +55,7 @@ func (r *release) examineDemoted(ctx context.Context, s *sample, h hold, w answe
 	written, exact := r.findLastWrite(ctx, s, w, seen)
 	// Commits that end just before count only while a node is missing: else every quiet database would need a flag.
 	likely := seen.Sub(written) < r.base.TTL && slices.ContainsFunc(s.answers, func(w answer) bool {
-		return w.err != nil && !r.base.excludes(w.base) && cmp.Or(w.knownName(), w.base) != h.Replaced
+		return w.err != nil && !r.base.excludes(w.base) && !h.isReplaced(w.knownName(), w.base)
 	})
 	if written.Before(seen) && (exact || likely) {
 		r.record(w.base, finding{HandedOver: true})

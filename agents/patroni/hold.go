@@ -51,7 +51,7 @@ type hold struct {
 	Lost *int64 `json:"lost,omitempty"`
 	// Split describes a primary that ran after another node had replaced it, or is "". One of them loses rows.
 	Split    string `json:"split,omitempty"`
-	Replaced string `json:"replaced,omitempty"` // the name of this primary
+	Replaced string `json:"replaced,omitempty"` // the label of this primary; see isReplaced
 	// Successor is the node that had replaced it.
 	Successor string `json:"successor,omitempty"`
 	// Seen are the URLs of the nodes that have no rows of an earlier timeline which the released node lacks.

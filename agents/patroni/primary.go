@@ -43,6 +43,7 @@ const (
 type contender struct {
 	nodeState
 	label      string
+	knownName  string   // unlike Name, also of a node that does not answer; "" if unknown
 	err        error    // why it does not answer, or nil
 	lastSeen   position // the furthest that it has ever reported; zero if unknown
 	evidence   evidence

@@ -124,7 +124,7 @@ func (r *release) lead(s *sample, h hold, nodes []contender) ([]agents.Change, s
 		return nil, r.describePause()
 	}
 	// A replaced primary was to be copied and to stay off, so it is not waited for.
-	isOff := func(n contender) bool { return n.err != nil && cmp.Or(r.base.Names[n.URL], n.label) == h.Replaced }
+	isOff := func(n contender) bool { return n.err != nil && h.isReplaced(n.knownName, n.URL) }
 	return r.admit(s, h, slices.DeleteFunc(nodes, isOff))
 }
 
@@ -141,7 +141,8 @@ func (r *release) unfence(s *sample, h hold, primary contender, nodes []contende
 		hasLed := r.base.Then == promotion{Timeline: primary.Position.Timeline, Leader: primary.Name}
 		for _, n := range nodes {
 			switch {
-			case !n.hasVanished() && (n.tells() || n.lastSeen.isKnown() && n.evidence == noEvidence), n.label == h.Replaced:
+			case !n.hasVanished() && (n.tells() || n.lastSeen.isKnown() && n.evidence == noEvidence):
+			case h.isReplaced(n.knownName, n.URL):
 			case s.at.Sub(r.done.HealthyAt) < r.wait:
 				return nil, "waits a moment for the position of " + n.label
 			case n.err != nil && (hasLed && !n.hasVanished() || h.Split != ""):

@@ -67,6 +67,12 @@ func (h hold) withSplit(found *split) hold {
 	return h
 }
 
+// isReplaced reports whether the node with this name and URL is the replaced primary. The label of a node changes with
+// its registration, so each form counts.
+func (h hold) isReplaced(name, url string) bool {
+	return h.Replaced != "" && slices.Contains([]string{name, url, labelUnregistered(name, url)}, h.Replaced)
+}
+
 // A primaryPair is the proven last primary, and a node that has been a primary beside it, as after a promotion by hand.
 // Unlike in a split, neither has to run as a primary now.
 type primaryPair struct{ last, second contender }

@@ -1,6 +1,10 @@
 package patroni
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/requorum/requorum/agents"
+)
 
 func TestFindSplit(t *testing.T) {
 	type outcome struct {
@@ -38,5 +42,28 @@ func TestFindSplit(t *testing.T) {
 		if got != test.want {
 			t.Errorf("%s: %+v, want %+v", name, got, test.want)
 		}
+	}
+}
+
+// Patroni 3.0.2 does not report its name, so the label of a node changes with its registration.
+func TestReplacedPrimaryWithoutRegistration(t *testing.T) {
+	for name, test := range map[string]struct {
+		later *status
+		want  string
+	}{
+		"it is stopped, as advised":        {want: "db2"},
+		"it demotes itself, and registers": {later: demotedAt(3, 0x9000), want: "paused"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, agents.Options{}, nil, nil, nil)
+			w.nameless = "db1"
+			w.nodes["db1"], w.nodes["db2"] = primaryAt(3, 0x9000), primaryAt(4, 0x5000)
+			w.nodes["db3"] = replicaAt(4, 0x5000)
+			w.expect(20, "paused")
+
+			w.nameless = ""
+			w.nodes["db1"], w.nodes["db2"] = test.later, demotedAt(4, 0x5000)
+			w.expect(20, test.want)
+		})
 	}
 }

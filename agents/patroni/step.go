@@ -75,7 +75,7 @@ func (r *release) gatherStepFacts(s *sample, h hold, nodes []contender, flag acc
 	// Registrations count even without the flag, because a primary that cannot be asked must not be demoted either.
 	found := findSplit(r.contenders(s, h, true), r.base.Then)
 	h = h.withSplit(found)
-	answersAsReplaced := func(n contender) bool { return n.label == h.Replaced && n.err == nil }
+	answersAsReplaced := func(n contender) bool { return h.isReplaced(n.knownName, n.URL) && n.err == nil }
 
 	return stepFacts{
 		hold:            h,
