@@ -90,19 +90,19 @@ groups:
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#members-have-different-data
 
       - alert: RequorumClusterWentBack
-        expr: max by (cluster) (requorum_problem{name="went_back"}) == 1
+        expr: max by (cluster) (requorum_problem{name="went_back"} or requorum_problem{name="missing_writes", severity="critical"}) == 1
         labels: {severity: critical, page: "true"}
         annotations:
-          summary: "{{ $labels.cluster }}: the cluster lacks what its latest backup has"
-          description: It may have been started empty. FIRST, if the last primary of Patroni is away or was replaced, stop Patroni and PostgreSQL there, and copy its data directory. Then run requorum repair.
+          summary: "{{ $labels.cluster }}: the cluster lacks writes that its backups have"
+          description: It may have been started empty, or restored while a store was away. FIRST, if the last primary of Patroni is away or was replaced, stop Patroni and PostgreSQL there, and copy its data directory. Then run requorum repair.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-cluster-went-back
 
       - alert: RequorumBackupsTampered
-        expr: max by (cluster) (requorum_problem{name="tampered"}) == 1
+        expr: max by (cluster) (requorum_problem{name=~"tampered|two_writers"}) == 1
         labels: {severity: critical, page: "true"}
         annotations:
           summary: "{{ $labels.cluster }}: backups were hidden, replaced, planted or removed"
-          description: Someone else may have the keys of a store. requorum check names the backups.
+          description: Someone else may have the keys of a store, or a cloned machine writes to it. requorum check names the backups or the machines.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#backups-were-tampered-with
 
   # These can wait for working hours.
@@ -229,16 +229,8 @@ groups:
           description: No scheduled backup is taken and nothing is expired until it is finished or undone.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#a-restore-is-under-way
 
-      - alert: RequorumTwoWriters
-        expr: max by (cluster) (requorum_problem{name="two_writers"}) == 1
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}: two machines store different changes under this name"
-          description: One may be a clone of the other. Run requorum status, which names both.
-          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#two-machines-store-different-changes
-
       - alert: RequorumRestoreUnproven
-        expr: max by (cluster) (requorum_problem{name=~"restore_verdict|missing_writes"})
+        expr: max by (cluster) (requorum_problem{name="restore_verdict"} or requorum_problem{name="missing_writes", severity!="critical"})
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.cluster }}: a restore did not prove everything"

@@ -737,24 +737,26 @@ tests:
         exp_alerts:
           - exp_labels: {cluster: dcs, page: "true", severity: critical}
             exp_annotations:
-              summary: 'dcs: the cluster lacks what its latest backup has'
-              description: 'It may have been started empty. FIRST, if the last primary of Patroni is away or was replaced, stop Patroni and PostgreSQL there, and copy its data directory. Then run requorum repair.'
+              summary: 'dcs: the cluster lacks writes that its backups have'
+              description: 'It may have been started empty, or restored while a store was away. FIRST, if the last primary of Patroni is away or was replaced, stop Patroni and PostgreSQL there, and copy its data directory. Then run requorum repair.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-cluster-went-back'
 
-  - name: two writers
+  - name: missed writes page once the cluster is known to lack them
     interval: 1m
     input_series:
-      - {series: 'requorum_problem{cluster="dcs",name="two_writers",severity="critical",instance="a"}', values: '_x5 1x10'}
+      - {series: 'requorum_problem{cluster="dcs",name="missing_writes",severity="warning",instance="a"}', values: '1x4 stale'}
+      - {series: 'requorum_problem{cluster="dcs",name="missing_writes",severity="critical",instance="a"}', values: '_x5 1x10'}
     alert_rule_test:
-      - {eval_time: 4m, alertname: RequorumTwoWriters, exp_alerts: []}
+      - {eval_time: 4m, alertname: RequorumClusterWentBack, exp_alerts: []}
+      - {eval_time: 7m, alertname: RequorumRestoreUnproven, exp_alerts: []}
       - eval_time: 7m
-        alertname: RequorumTwoWriters
+        alertname: RequorumClusterWentBack
         exp_alerts:
-          - exp_labels: {cluster: dcs, severity: critical}
+          - exp_labels: {cluster: dcs, page: "true", severity: critical}
             exp_annotations:
-              summary: 'dcs: two machines store different changes under this name'
-              description: 'One may be a clone of the other. Run requorum status, which names both.'
-              runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#two-machines-store-different-changes'
+              summary: 'dcs: the cluster lacks writes that its backups have'
+              description: 'It may have been started empty, or restored while a store was away. FIRST, if the last primary of Patroni is away or was replaced, stop Patroni and PostgreSQL there, and copy its data directory. Then run requorum repair.'
+              runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-cluster-went-back'
 
   - name: backups were tampered with
     interval: 1m
@@ -768,7 +770,22 @@ tests:
           - exp_labels: {cluster: dcs, page: "true", severity: critical}
             exp_annotations:
               summary: 'dcs: backups were hidden, replaced, planted or removed'
-              description: 'Someone else may have the keys of a store. requorum check names the backups.'
+              description: 'Someone else may have the keys of a store, or a cloned machine writes to it. requorum check names the backups or the machines.'
+              runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#backups-were-tampered-with'
+
+  - name: two writers
+    interval: 1m
+    input_series:
+      - {series: 'requorum_problem{cluster="dcs",name="two_writers",severity="critical",instance="a"}', values: '_x5 1x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: RequorumBackupsTampered, exp_alerts: []}
+      - eval_time: 7m
+        alertname: RequorumBackupsTampered
+        exp_alerts:
+          - exp_labels: {cluster: dcs, page: "true", severity: critical}
+            exp_annotations:
+              summary: 'dcs: backups were hidden, replaced, planted or removed'
+              description: 'Someone else may have the keys of a store, or a cloned machine writes to it. requorum check names the backups or the machines.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#backups-were-tampered-with'
 
   - name: near the quota
