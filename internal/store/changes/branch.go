@@ -47,7 +47,10 @@ func (c *Chain) readPieces(ctx context.Context, span Span) ([]piece, error) {
 	bySum := map[string]piece{}
 	for o, d := range c.read {
 		for _, g := range d.intact {
-			if g.overlaps(span) {
+			// A segment can be in several objects. One that has not failed is enough.
+			known, isKnown := bySum[g.sum]
+			hasGoodCopy := isKnown && !known.failed
+			if g.overlaps(span) && !hasGoodCopy {
 				bySum[g.sum] = piece{segment: g, failed: o.Failed}
 			}
 		}

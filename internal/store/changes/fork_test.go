@@ -153,3 +153,25 @@ func TestRestarted(t *testing.T) {
 		}
 	}
 }
+
+// A failed copy in one store does not discredit a history that another store has intact.
+func TestBranchWithFailedCopy(t *testing.T) {
+	f := newFixture(t, time.Second)
+	f.capture(f.stream, "prod", production, 1, 3, 5, 8)
+	f.capture(f.stream, "staging", staging, 3, 4, 7, 10)
+	_, err := Retention{Listing: f.list(), Keep: Forever}.Copy(t.Context(), "b", false)
+	f.must(err)
+
+	s := f.list().Named(f.stream.Name)
+	for i, o := range s.Objects {
+		s.Objects[i].Failed = o.Store == "b"
+	}
+
+	for range 10 { // the copies are met in any order
+		branches := f.Branches(t.Context(), s, Span{2, Newest}, &memoryFile{})
+		hasFailed := slices.ContainsFunc(branches, func(c *Chain) bool { return c.Failed })
+		if len(branches) != 2 || hasFailed {
+			t.Fatalf("%d branches, failed: %t", len(branches), hasFailed)
+		}
+	}
+}

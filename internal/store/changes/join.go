@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -208,8 +209,17 @@ func (a *Archive) copyClashing(ctx context.Context, s *Stream, objects []Object,
 	}
 	for _, pair := range overlaps {
 		lacking := slices.DeleteFunc(slices.Clone(pair[:]), func(o Object) bool { return has[o.Label] || o.Failed })
-		if len(lacking) == 0 || !errors.Is(a.refuseClash(ctx, s, pair), errClash) {
+		if len(lacking) == 0 {
 			continue
+		}
+
+		err := a.refuseClash(ctx, s, pair)
+		isOutOfReach := errors.Is(err, fs.ErrNotExist) || errors.Is(err, storage.ErrArchived)
+		if err == nil || isOutOfReach {
+			continue
+		}
+		if !errors.Is(err, errClash) { // the store may lack one of two histories
+			return err
 		}
 
 		for _, o := range lacking {
