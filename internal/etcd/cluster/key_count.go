@@ -4,7 +4,6 @@ import (
 	"context"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/requorum/requorum/internal/etcd/transient"
 )
@@ -32,7 +31,7 @@ func (c *Client) CountKeysByKind(ctx context.Context, endpoint string) (count Ke
 		count = KeyCount{All: all.GetCount()}
 		for _, prefix := range transient.Prefixes() {
 			part, err := kv.Range(ctx, &pb.RangeRequest{
-				Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix)),
+				Key: []byte(prefix), RangeEnd: prefixEnd(prefix),
 				CountOnly: true, Serializable: true, Revision: all.GetHeader().GetRevision(),
 			})
 			if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -32,6 +33,7 @@ func TestJudgeBackups(t *testing.T) {
 		{"no quorum", func(f *backupFacts) { f.running = runningFacts{} }, backupVerdict{}},
 		{"went back", func(f *backupFacts) { f.running.history.WentBack = "yes" }, noSearch},
 		{"a restore has not ended", func(f *backupFacts) { f.stored.Holds = []catalog.Hold{{}} }, noSearch},
+		{"a second writer", func(f *backupFacts) { f.fork = &changes.Fork{} }, noSearch},
 		{"rebuilt", func(f *backupFacts) { f.running.history.New = true }, noDeletion},
 		{"not compared", func(f *backupFacts) { f.running.history = identity.Continuity{Unknown: true} }, noDeletion},
 		{"no spool", func(f *backupFacts) { f.hasSpool = false }, noDeletion},

@@ -38,11 +38,6 @@ func (v *View) ReadProtection(ctx context.Context, snaps []catalog.Snapshot, now
 	return p
 }
 
-// Protection returns the text of [View.ReadProtection].
-func (v *View) Protection(ctx context.Context, snaps []catalog.Snapshot, now time.Time) string {
-	return v.ReadProtection(ctx, snaps, now).Text
-}
-
 // FindUnlocked returns the names of the stores with [Protection.LacksLock]. It asks only those with a configured lock.
 func (g *Guard) FindUnlocked(ctx context.Context, snaps []catalog.Snapshot, now time.Time) (stores []string) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second) // no decorator of a store limits this question

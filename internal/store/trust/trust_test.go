@@ -325,7 +325,8 @@ func TestVersions(t *testing.T) {
 	s.store = as(server.User(t, bucket, "s3:ListBucket", "s3:GetObject"))
 	r = s.own()
 	s.lists(r, b)
-	if text := r.Changes().Trust.Views[0].Protection(t.Context(), nil, s.now); !strings.Contains(text, "BucketVersions") {
+	text := r.Changes().Trust.Views[0].ReadProtection(t.Context(), nil, s.now).Text
+	if !strings.Contains(text, "BucketVersions") {
 		t.Errorf("without the right, the store %s", text)
 	}
 }
