@@ -152,6 +152,12 @@ func OpenTime(lines []Line, t time.Time) time.Time {
 	return t
 }
 
+// LacksStoredLines reports whether there are backups, but no store has the object of any line.
+func LacksStoredLines(lines []Line, snaps []Snapshot) bool {
+	isStored := func(l Line) bool { return !l.Deduced }
+	return len(snaps) > 0 && !slices.ContainsFunc(lines, isStored)
+}
+
 // Current returns the line that was opened last, except imports and unconfirmed lines.
 func Current(lines []Line) (Line, bool) {
 	lines = slices.Clone(lines)

@@ -79,17 +79,30 @@ func (r *Repository) Lines(ctx context.Context) ([]catalog.Line, error) {
 			all[l.Line] = l
 		}
 	}
-	r.addLostLines(ctx, all, slices.Concat(accepted...), err)
-	for _, id := range slices.Concat(accepted...) {
-		if l, known := all[id]; known {
-			l.Accepted = true
-			all[id] = l
-		}
+
+	// The search for lost lines costs a listing of the backups, so it is made only if no known line can be current.
+	acceptedIDs := slices.Concat(accepted...)
+	_, hasCurrent := catalog.Current(collectLines(all, acceptedIDs))
+	if !hasCurrent {
+		r.addLostLines(ctx, all, err)
 	}
-	lines := slices.Collect(maps.Values(all))
-	catalog.SortLines(lines)
+
+	lines := collectLines(all, acceptedIDs)
 	doubtSecondBeginning(lines)
 	return lines, err
+}
+
+// collectLines returns the known lines in their order, with the accepted ones marked.
+func collectLines(known map[string]catalog.Line, accepted []string) (lines []catalog.Line) {
+	for id, l := range known {
+		if slices.Contains(accepted, id) {
+			l.Accepted = true
+		}
+		lines = append(lines, l)
+	}
+
+	catalog.SortLines(lines)
+	return lines
 }
 
 // doubtSecondBeginning makes a line unconfirmed that was opened as the first one, although there are earlier ones and
@@ -238,8 +251,7 @@ func (r *Repository) Continue(ctx context.Context, observed catalog.Seen) (line 
 	if len(lines) == 0 && !r.isAnswered(lineErr) || len(snaps) == 0 && !r.isAnswered(snapErr) {
 		return catalog.Line{}, false, nil, errors.Join(lineErr, snapErr)
 	}
-	isStored := func(l catalog.Line) bool { return !l.Deduced }
-	if !slices.ContainsFunc(lines, isStored) && len(snaps) > 0 { // a new line would be hidden, too
+	if catalog.LacksStoredLines(lines, snaps) { // a new line would be hidden, too
 		if err := r.each(r.stores, func(_ int, s Named) error {
 			return refuseHiddenDirectory(ctx, s.Store, catalog.LinesPrefix)
 		}); err != nil {

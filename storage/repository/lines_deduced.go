@@ -23,16 +23,8 @@ func (r *Repository) deduceArchivedLine(ctx context.Context, s Named, l catalog.
 	return l, errors.Join(err, unlisted)
 }
 
-// addLostLines adds the lines that have backups and no object. That costs a listing of the backups, so it is done only
-// if no known line can be the current one. unread is the error of the listing of the lines.
-func (r *Repository) addLostLines(ctx context.Context, known map[string]catalog.Line, accepted []string, unread error) {
-	for id, l := range known {
-		l.Accepted = slices.Contains(accepted, id)
-		if l.Source != catalog.LineImport && !l.Unconfirmed() {
-			return
-		}
-	}
-
+// addLostLines adds the lines that have backups and no object. unread is the error of the listing of the lines.
+func (r *Repository) addLostLines(ctx context.Context, known map[string]catalog.Line, unread error) {
 	for _, s := range r.stores {
 		hasFailed := slices.ContainsFunc(StoreErrors(unread), func(e *StoreError) bool { return e.Store == s.Name })
 		if !hasFailed {

@@ -60,8 +60,7 @@ func (h Continuity) OfferAccept(name string) advice.Choice {
 
 // RequireLines returns an error if there are backups, but no store has the object of any line.
 func RequireLines(lines []catalog.Line, snaps []catalog.Snapshot) error {
-	isStored := func(l catalog.Line) bool { return !l.Deduced }
-	if slices.ContainsFunc(lines, isStored) || len(snaps) == 0 {
+	if !catalog.LacksStoredLines(lines, snaps) {
 		return nil
 	}
 	return errors.New("the stores list backups, but nothing below " + catalog.LinesPrefix + ": stop any clean-up that " +
