@@ -2,6 +2,7 @@ package missed
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 
@@ -41,14 +42,29 @@ func (w Writes) Compare(ctx context.Context, f *state.Finder, client *cluster.Cl
 		return Lack{}, err
 	}
 	lack, err := w.compareKeys(stored, running)
+	if err != nil {
+		return Lack{}, err
+	}
 
 	// The revision does not count changes of users and roles.
 	hasUnseenUsers := w.Backup.Revision > w.seen() && point.Manifest != nil && point.Manifest.AuthRevision > 1
-	if hasUnseenUsers {
-		changed := client.AuthRevision(ctx, endpoint) // 0 if etcd does not report it
-		lack.Access = changed > 0 && changed < point.Manifest.AuthRevision
+	if !hasUnseenUsers {
+		return lack, nil
 	}
-	return lack, err
+	return lack.withAccess(point.Manifest.AuthRevision, client.AuthRevision(ctx, endpoint))
+}
+
+var errUsersUnknown = errors.New("no key is missing, but etcd's /metrics do not show whether users or roles are")
+
+// withAccess adds the comparison of two auth revisions. running is 0 if etcd has not reported it. That is an error if
+// no key differs, because an empty result would settle the writes for good.
+func (l Lack) withAccess(stored, running uint64) (Lack, error) {
+	if running == 0 && l == (Lack{}) {
+		return l, errUsersUnknown
+	}
+
+	l.Access = running > 0 && running < stored
+	return l, nil
 }
 
 // compareKeys returns what the keys of the running cluster lack of the stored ones.
@@ -56,12 +72,16 @@ func (w Writes) compareKeys(stored, running iter.Seq2[keydiff.Key, error]) (Lack
 	t := tally{Writes: w}
 	t.addSource(w.By.Sight.Source)
 	for pair, err := range keydiff.Pairs(stored, running) {
+		if err != nil {
+			return Lack{}, err
+		}
+
 		isEqual := false
 		if pair.Before != nil && pair.After != nil {
 			isEqual, err = keydiff.SameValue(*pair.Before, *pair.After)
-		}
-		if err != nil {
-			return Lack{}, err
+			if err != nil {
+				return Lack{}, err
+			}
 		}
 
 		t.addAncestry(pair, isEqual)

@@ -1,6 +1,7 @@
 package missed
 
 import (
+	"errors"
 	"iter"
 	"maps"
 	"slices"
@@ -73,6 +74,24 @@ func TestCompareKeys(t *testing.T) {
 		got, err := w.compareKeys(stored, running)
 		if err != nil || got != test.want {
 			t.Errorf("%s: got %#v, %v; want %#v", test.name, got, err, test.want)
+		}
+	}
+}
+
+func TestCompareAccess(t *testing.T) {
+	for name, c := range map[string]struct {
+		running      uint64
+		ofKeys, want Lack
+		err          error
+	}{
+		"present":                       {running: 5},
+		"older":                         {running: 4, want: Lack{Access: true}},
+		"unknown":                       {err: errUsersUnknown},
+		"unknown, and a key is missing": {ofKeys: Lack{Missing: 1}, want: Lack{Missing: 1}},
+	} {
+		got, err := c.ofKeys.withAccess(5, c.running)
+		if got != c.want || !errors.Is(err, c.err) {
+			t.Errorf("%s: got %#v, %v", name, got, err)
 		}
 	}
 }
