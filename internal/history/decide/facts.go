@@ -41,9 +41,9 @@ type Stores struct {
 	Latest *lineage.Backup
 	// Objection is the refusal of Latest by the rules for signatures, or nil.
 	Objection *agents.Refusal
-	// Writers is the question which of two clusters that have stored changes is this one, or nil. This one has had at
-	// least OwnRevision then.
-	Writers     *agents.Refusal
+	// Writers asks which history is meant if two clusters have stored changes under this name; else it is nil.
+	Writers *agents.Refusal
+	// OwnRevision is a revision that this cluster has reached, whatever the answer to Writers is.
 	OwnRevision int64
 	// Break describes the gap at which the captured changes of Latest end, if others can be read behind it.
 	Break string

@@ -103,7 +103,7 @@ func LossOf(f Facts) Loss {
 		in.Source.Gap, in.Source.FewLogs = few.String(), few
 	}
 
-	// The effect keeps the verdict, because a stored plan lacks some of its facts.
+	// The effect keeps the verdict, because a stored plan lacks the comparison.
 	if !in.showsLastState() || f.isComparisonOutdated() {
 		in.Effect.LostAfter = max(1, in.Source.Revision)
 		in.Effect.Summarize()

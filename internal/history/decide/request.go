@@ -29,9 +29,9 @@ type Request struct {
 	// Program and Target are for the commands that are offered. Target has the arguments that name the cluster, if its
 	// name is not enough.
 	Program string
+	Target  []string
 	// Call completes the commands that stand in sentences. Those of offers are completed where they are printed.
-	Call   advice.Call
-	Target []string
+	Call advice.Call
 }
 
 // An answer is a flag, or a kind of its values, that lets a command pass a rule.

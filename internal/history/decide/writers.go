@@ -13,9 +13,11 @@ func findTwoWriters(f Facts, _ Request) []Finding {
 	found := Finding{What: question.What, Risk: question.Risk}
 	for i, d := range f.Disks {
 		c := f.ofDisk(d)
-		isUsable := f.DisksCompete && !c.isUnfit && !d.IsProvenBlank() && !d.IsUnusable()
-		if isUsable && d.MaxRevision() >= f.Stores.OwnRevision && !slices.ContainsFunc(f.Disks[:i], d.IsPeer) {
-			found.answers, found.inAnswers = append(found.answers, c.choice()), append(found.inAnswers, c)
+		mayBeCurrent := d.MaxRevision() >= f.Stores.OwnRevision
+		hasBetterPeer := slices.ContainsFunc(f.Disks[:i], d.IsPeer)
+		if f.DisksCompete && !c.isUnfit && mayBeCurrent && !hasBetterPeer {
+			found.answers = append(found.answers, c.choice())
+			found.inAnswers = append(found.inAnswers, c)
 		}
 	}
 	found.answers = append(found.answers, question.Offer.Choices...)

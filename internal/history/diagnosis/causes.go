@@ -43,6 +43,8 @@ const (
 	PeersCut     Kind = "peers_unreachable"
 	FilesDeleted Kind = "files_deleted"
 	Unknown      Kind = "unknown"
+
+	MissingWrites Kind = "missing_writes"
 )
 
 // A Cause is one reason why a cluster is not healthy.

@@ -7,9 +7,6 @@ import (
 	"github.com/requorum/requorum/internal/text/advice"
 )
 
-// MissingWrites is the kind of the causes in this file.
-const MissingWrites Kind = "missing_writes"
-
 // findMissedWrites returns the stored writes that a restore did not see. The newest come first, because a key that is
 // put back is not overwritten.
 func (c *cluster) findMissedWrites() (causes []Cause) {
@@ -33,7 +30,7 @@ func (f Facts) DescribeMissed(w missed.Writes) Cause {
 		cause.Otherwise = append(f.byHand("go to a machine that can read this backup and all keys of etcd"), acknowledge)
 		return cause
 	case f.Kubernetes: // objects return through the API server, or with the whole cluster
-		show = f.run("diff", w.Ref()).Noting("shows the objects that differ, for kube undelete with --at " + w.Ref())
+		show = show.Noting("shows the objects that differ, for kube undelete with --at " + w.Ref())
 	case w.Lack.Missing > 0:
 		create := putBack.Noting("creates each key of this backup that the cluster lacks")
 		cause.Remedy = new(f.adoptOffer(RestoreKeys, create).onlyIf("the missing keys are still wanted"))

@@ -35,6 +35,7 @@ func (f *Finder) FindFork(ctx context.Context) *changes.Fork {
 	return f.findForkAround(ctx, newest, current.Line)
 }
 
+// findForkAround returns the evidence of a second writer beside a line, near a backup or after it; or nil.
 func (f *Finder) findForkAround(ctx context.Context, b catalog.Snapshot, line string) *changes.Fork {
 	if len(f.Captured(ctx, b.Revision).Streams) == 0 {
 		return nil
@@ -92,7 +93,7 @@ const (
 func (f *Finder) offerShared(fork *changes.Fork) advice.Choice {
 	shared := max(fork.Base.Revision, min(fork.Shared, f.captured.Reach(fork.Base).Revision))
 	return advice.Repeat(advice.At(changes.RefUpTo(fork.Base, shared))).
-		Keeping(fmt.Sprintf("revision %d, from before the second writer", shared)).Losing("all later writes")
+		Keeping(fmt.Sprintf("revision %d, from before the second writer", shared)).Losing(advice.WritesAfter(shared))
 }
 
 // A side is one history after a fork.
@@ -131,7 +132,15 @@ func (f *Finder) findSides(ctx context.Context, fork *changes.Fork, line string)
 	}
 
 	original := f.machineOf(ctx, fork.Base)
-	rank := func(s side) int { return slices.Index([]bool{s.isOwn, s.machine == original, true}, true) }
+	rank := func(s side) int {
+		switch {
+		case s.isOwn:
+			return 0
+		case s.machine == original:
+			return 1
+		}
+		return 2
+	}
 	slices.SortStableFunc(sides, func(a, b side) int { return cmp.Compare(rank(a), rank(b)) })
 	return sides, nil
 }
@@ -149,7 +158,8 @@ func (f *Finder) offerSide(ctx context.Context, fork *changes.Fork, s side, unti
 	}
 
 	ref, revision, at := base.ID, base.Revision, base.Time
-	if last := min(s.chain.Last, until); last > base.Revision {
+	last := min(s.chain.Last, until)
+	if last > base.Revision {
 		ref, revision = changes.RefOn(base.ID, last, s.chain.Branch()), last
 		at = s.chain.Part(changes.Span{First: last, Last: last}).Time()
 	}
@@ -163,7 +173,7 @@ func (f *Finder) offerSide(ctx context.Context, fork *changes.Fork, s side, unti
 		kept += " of " + at.Format(time.RFC3339)
 	}
 	return advice.Repeat(advice.At(ref)).OnlyIf(machine + hasBackedUp).Keeping(kept).
-		Losing("later writes, and those of the other history")
+		Losing(advice.WritesAfter(revision) + ", and what only the other history has")
 }
 
 // machineOf returns the name of the machine that has taken a backup, or "". The backup can be zero.
