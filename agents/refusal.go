@@ -15,13 +15,15 @@ type Refusal struct {
 	Flag string `json:"flag"` // the flag to give, or the alternatives joined by " or "
 	// Offer has the alternatives of Flag as values. It is nil in the refusals of other programs.
 	Offer *advice.Offer `json:"choices,omitempty"`
+	// SharesOffer reports that Offer answers all refusals of a command together, while Flag answers only this refusal.
+	SharesOffer bool `json:"-"`
 	// Configurable reports that the configuration can also answer the question.
 	Configurable bool `json:"-"`
 }
 
 // Offering returns the refusal with the choices that answer it, in Offer and in Flag.
 func (r Refusal) Offering(choices ...advice.Choice) Refusal {
-	r.Offer = advice.Of(choices...)
+	r.Offer, r.SharesOffer = advice.Of(choices...), false
 	r.Flag = r.Offer.String()
 	return r
 }

@@ -95,3 +95,16 @@ func TestSharedStepsArePrintedOnce(t *testing.T) {
 		t.Errorf("got\n%s", got)
 	}
 }
+
+func TestTextAroundRefusalsIsPrinted(t *testing.T) {
+	refusal := agents.Refusal{What: "a doubt"}.Offering(advice.Repeat(advice.Switch("--other-ca")))
+	for _, err := range []error{
+		fmt.Errorf("the cause: %w", refusal),
+		fmt.Errorf("%w (%w)", errors.New("the cause"), refusal),
+	} {
+		got := reported(t, err)
+		if !strings.Contains(got, "the cause") || strings.Count(got, "a doubt") != 1 {
+			t.Errorf("got\n%s", got)
+		}
+	}
+}

@@ -78,7 +78,8 @@ func (d Decision) Fails() bool {
 func (d Decision) Refusals() (refusals []agents.Refusal) {
 	for _, f := range d.Findings {
 		if f.Outcome == Refuse {
-			refusals = append(refusals, agents.Refusal{What: f.What, Risk: f.Risk, Flag: f.flags(), Offer: d.Offer})
+			refusals = append(refusals, agents.Refusal{What: f.What, Risk: f.Risk, Flag: f.flags(),
+				Offer: d.Offer, SharesOffer: true})
 		}
 	}
 	return refusals

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"reflect"
 	"slices"
 	"strings"
 	"syscall"
@@ -17,7 +16,6 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/cluster"
-	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/text/advice"
@@ -45,7 +43,7 @@ func (a *App) report(ctx context.Context, err error) {
 	a.Reporter.Close()
 	var s signalError
 	wasSignalled := errors.As(context.Cause(ctx), &s)
-	refusals, rest := splitRefusals(err)
+	refusals, rest := agents.SplitRefusals(err)
 	switch {
 	case wasSignalled && !errors.Is(err, s):
 		fmt.Fprintf(a.Prose(a.Err), "requorum: %v: %s\n", s, a.describeError(err))
@@ -85,10 +83,10 @@ func (a *App) describeAnswer(r agents.Refusal, offered *advice.Offer) string {
 		return r.Flag
 	}
 	if a.IsDetailed() || offered == nil {
-		if r.Flag != r.Offer.String() { // the offer answers further refusals, too
+		if r.SharesOffer {
 			return r.Flag
 		}
-		return r.Offer.Map(a.Complete).String()
+		return safetext.Line(r.Offer.Map(a.Complete).String())
 	}
 
 	choices := slices.Clone(r.Offer.Choices)
@@ -121,28 +119,6 @@ func (a *App) describeError(err error) string {
 	}
 
 	return a.Shorten(failure.Note{Text: text, Err: err})
-}
-
-// splitRefusals returns the refusals that an error joins, and the rest of the error. A refusal with further text around
-// it stays in the rest.
-func splitRefusals(err error) (refusals []agents.Refusal, rest error) {
-	switch err.(type) { //nolint:errorlint // a wrapped refusal has further text
-	case agents.Refusal, *state.AmbiguityError, *state.WritersError:
-		return agents.SplitRefusals(err)
-	}
-
-	// fmt.Errorf can also wrap several errors, but adds text.
-	joined, hasParts := err.(interface{ Unwrap() []error })
-	isPlainJoin := hasParts && reflect.TypeOf(err) == reflect.TypeOf(errors.Join(ErrReported))
-	if !isPlainJoin {
-		return nil, err
-	}
-
-	for _, part := range joined.Unwrap() {
-		found, other := splitRefusals(part)
-		refusals, rest = append(refusals, found...), errors.Join(rest, other)
-	}
-	return refusals, rest
 }
 
 // whereOf returns the key, endpoint or store that an error is about, or "".
