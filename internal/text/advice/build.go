@@ -62,12 +62,15 @@ func (c Choice) Noting(note string) Choice {
 	return c
 }
 
-// Through returns the offer with a [Command.Program] for the commands that name none.
+// Through returns the command with a [Command.Program], unless it has one already.
+func (c Command) Through(program string) Command {
+	c.Program = cmp.Or(c.Program, program)
+	return c
+}
+
+// Through applies [Command.Through] to every command of the offer.
 func (o *Offer) Through(program string) *Offer {
-	return o.Map(func(c Command) Command {
-		c.Program = cmp.Or(c.Program, program)
-		return c
-	})
+	return o.Map(func(c Command) Command { return c.Through(program) })
 }
 
 // Map returns the offer with each command changed, also those that follow another one.

@@ -130,8 +130,8 @@ func (a *App) Spell(c advice.Command) string {
 
 // Complete gives a suggested command the -c of this call, or the flags that replace it. It is an [advice.Call].
 func (a *App) Complete(c advice.Command) advice.Command {
-	if c.Program == "" && a.ConfigFile != "" {
-		c.Program = strings.TrimSpace(a.CommandPrefix())
+	if a.ConfigFile != "" {
+		c = c.Through(strings.TrimSpace(a.CommandPrefix()))
 	}
 	return a.WithSource(c)
 }

@@ -2,7 +2,6 @@ package wiring
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,8 +94,7 @@ func (t *Target) AdviceProgram() string {
 
 // CompleteAdvice returns a suggested command that also works in another directory. It is an [advice.Call].
 func (t *Target) CompleteAdvice(c advice.Command) advice.Command {
-	c.Program = cmp.Or(c.Program, t.AdviceProgram())
-	return t.WithSource(c)
+	return t.WithSource(c.Through(t.AdviceProgram()))
 }
 
 // CheckTarget returns the cluster for package check.
