@@ -74,6 +74,16 @@ func (all Stores) Names(state State) (names []string) {
 	return names
 }
 
+// Used returns the names of the stores that have backups. Any other store can be the mount point of a missing disk.
+func (all Stores) Used() (names []string) {
+	for _, s := range all {
+		if s.Backups > 0 {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
 // AreKnown reports whether every store has answered, and has backups.
 func (all Stores) AreKnown() bool { return len(all.Names(Known)) == len(all) }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/history/holdings"
 )
 
 // KeptFor is the time after which a saved import expires, unless a person protects it.
@@ -25,12 +26,7 @@ const KeptFor = 30 * 24 * time.Hour
 // point of a missing disk. Failures of the other stores are in Result.Warnings.
 func Store(ctx context.Context, file *os.File, reason string, o backup.TakeOptions) (backup.Result, error) {
 	snaps, err := o.Repository.Marked(ctx)
-	var used []string
-	for _, s := range snaps {
-		if s.SavedFor == "" {
-			used = append(used, s.Stores...)
-		}
-	}
+	used := holdings.Of(o.Repository.Stores(), snaps, err).Used()
 	if len(used) == 0 {
 		return backup.Result{}, cmp.Or(err, errors.New("no store has a backup of this cluster: mount the store, or "+
 			"take a backup if it is new"))

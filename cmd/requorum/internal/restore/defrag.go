@@ -76,7 +76,8 @@ func runDefrag(ctx context.Context, t *wiring.Target, f defragFlags) (defrag.Rep
 	o := defragOptions(t, client, repo, wiring.BarsOnly{Reporter: t.Reporter})
 	o.Compact, o.AcceptRisk = f.compact, f.acceptRisk
 	if f.compact {
-		if o.UsedStores, err = findUsedStores(ctx, t, repo); err != nil {
+		o.UsedStores, err = findUsedStores(ctx, t, repo)
+		if err != nil {
 			return defrag.Report{}, err
 		}
 	}
@@ -96,7 +97,7 @@ func findUsedStores(ctx context.Context, t *wiring.Target, repo *repository.Repo
 	if len(stores.Names(holdings.Unreachable)) == len(stores) {
 		return nil, fmt.Errorf("nothing was changed, because no backup can be stored: %w", unlisted)
 	}
-	return stores.Names(holdings.Known), nil
+	return stores.Used(), nil
 }
 
 func confirmDefrag(ctx context.Context, t *wiring.Target, plan defrag.Report, f defragFlags) (bool, error) {
