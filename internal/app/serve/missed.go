@@ -67,8 +67,9 @@ type missedWatch struct {
 	cancel    context.CancelFunc
 	searching sync.WaitGroup
 
-	mu   sync.Mutex
-	open []missed.Writes
+	mu        sync.Mutex
+	open      []missed.Writes
+	hasResult bool // a search has set open
 }
 
 func (c clusterWork) newMissedWatch() *missedWatch {
@@ -103,6 +104,15 @@ func (m *missedWatch) update(ctx context.Context, line string) []health.Finding 
 	return health.JudgeMissed(m.facts)
 }
 
+// isDecided reports whether a search has had a result, or the listing shows that no search is needed.
+func (m *missedWatch) isDecided() bool {
+	needsNoSearch := m.ends != nil && m.cancel == nil
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return needsNoSearch || m.hasResult
+}
+
 // searchUntilSettled keeps what it has found while the cluster or a store cannot be asked.
 func (m *missedWatch) searchUntilSettled(ctx context.Context) {
 	var found []missed.Writes
@@ -123,7 +133,7 @@ func (m *missedWatch) searchUntilSettled(ctx context.Context) {
 		}
 		if err == nil || len(found) > 0 {
 			m.mu.Lock()
-			m.open = found
+			m.open, m.hasResult = found, true
 			m.mu.Unlock()
 		}
 

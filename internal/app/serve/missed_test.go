@@ -41,3 +41,27 @@ func TestMissedWritesAreSearchedAfterASign(t *testing.T) {
 		}
 	}
 }
+
+// A new watcher must not end the alert of its predecessor before it has compared.
+func TestMissedWritesAreUndecidedDuringTheFirstSearch(t *testing.T) {
+	compared := make(chan struct{})
+	watch := &missedWatch{
+		listed: func() *lineEnds { return &lineEnds{{"main", "old"}: 10} },
+		search: func(context.Context, []missed.Writes) ([]missed.Writes, error) {
+			<-compared
+			return nil, nil
+		},
+	}
+	defer watch.stop()
+
+	watch.update(t.Context(), "new")
+	if watch.isDecided() {
+		t.Error("decided during the search")
+	}
+
+	close(compared)
+	watch.searching.Wait()
+	if !watch.isDecided() {
+		t.Error("undecided after the search")
+	}
+}

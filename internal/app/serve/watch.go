@@ -147,6 +147,7 @@ func (w *watcher) Observe(ctx context.Context) (daemon.Observation, error) {
 	if w.deletions != nil && len(w.restores) == 0 {
 		found = append(found, w.deletions.update(ctx, o)...)
 	}
+	isMissedUnknown := w.missed != nil && !w.missed.isDecided() // before update, because the search can end meanwhile
 	if w.missed != nil {
 		found = append(found, w.missed.update(ctx, w.history.Line.Line)...)
 	}
@@ -155,7 +156,10 @@ func (w *watcher) Observe(ctx context.Context) (daemon.Observation, error) {
 	}
 	check.AddFirstStep(found, w.agents)
 	w.detailsValid = detailsValidFor(found)
-	out := daemon.Observation{Problems: serviceProblems(w.name, found), Undecided: w.tracker.Undecided,
+	undecided := func(name string) bool {
+		return (name == health.MissingWrites && isMissedUnknown) || w.tracker.Undecided(name)
+	}
+	out := daemon.Observation{Problems: serviceProblems(w.name, found), Undecided: undecided,
 		Down:        o.Serving() != health.ServingYes && hasProblem(found, health.Quorum),
 		Quorum:      quorums[o.Serving()],
 		Accepted:    func() { w.accepted(o) },
