@@ -104,6 +104,30 @@ func TestByFlags(t *testing.T) {
 	}
 }
 
+// If the newest backup is damaged, the suggested commands reach the older backup without a configuration.
+func TestDamagedBackupByFlags(t *testing.T) {
+	t.Parallel()
+	for verb, flags := range map[string][]string{"drill": nil, "restore": {"--data-dir", "new"}} {
+		t.Run(verb, func(t *testing.T) {
+			s := newSingleSite(t)
+			u := newFlagUser(s)
+			var older, newest taken
+			s.put(1, 3)
+			u.run("backup", "prod", "-o", "json").Exits(t, command.ExitOK).Decode(t, &older)
+			s.put(4, 6)
+			u.run("backup", "prod", "-o", "json").Exits(t, command.ExitOK).Decode(t, &newest)
+			s.lose()
+
+			path := filepath.Join(u.options.Dir, u.store, "prod", newest.Data.Key)
+			data := read(t, path)
+			write(t, path, flip(data, len(data)/2))
+
+			failed := u.run(verb, flags...).Exits(t, command.ExitVerify)
+			u.follow(failed, verb).Exits(t, command.ExitOK, older.ID)
+		})
+	}
+}
+
 // The advice of status ends the alarm about an empty start.
 func TestEmptyStartByFlags(t *testing.T) {
 	t.Parallel()

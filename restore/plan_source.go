@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/history/salvage"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -307,6 +308,15 @@ func (ar *archive) adviseEarlier(ctx context.Context, g *groundwork, err error) 
 	if !errors.Is(err, repository.ErrVerify) || earlier.ID == "" {
 		return err
 	}
-	return fmt.Errorf("%w; the backup before it is of %s: %s", err, stamp(earlier.Time),
-		ar.commandLine("restore", "--at "+ar.refInstead(ctx, g.history, earlier, g.src.Source), "--plan"))
+
+	err = fmt.Errorf("%w; the backup before it is of %s", err, stamp(earlier.Time))
+	ref := ar.refInstead(ctx, g.history, earlier, g.src.Source)
+	switch {
+	case ar.isHostless: // only the present call has the data dir and the members
+		plan := advice.Repeat(advice.At(ref), advice.Switch("--plan")).Noting("shows the plan with the earlier backup")
+		return &advice.Error{Err: err, Offer: advice.Of(plan)}
+	case ar.Sandbox: // the caller of a drill may have no way to the hosts
+		return fmt.Errorf("%w: %s", err, advice.Mention(ctx, "drill", ar.Cluster, "--at", ref))
+	}
+	return fmt.Errorf("%w: %s", err, ar.commandLine("restore", "--at "+ref, "--plan"))
 }
