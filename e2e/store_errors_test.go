@@ -7,31 +7,58 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-// A command lists several prefixes of a store. Their common failure is printed once.
-func TestWrongSecretIsPrintedOnce(t *testing.T) {
+const withWrongSecret = "AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=wrong "
+
+// startRefusingStore returns the configuration of an S3 store that refuses every signature.
+func startRefusingStore(t *testing.T) string {
 	var requests atomic.Int64
 	bucket := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("X-Amz-Request-Id", fmt.Sprint("R", requests.Add(1)))
 		http.Error(w, "<Error><Code>SignatureDoesNotMatch</Code><Message>The request signature we calculated does not "+
 			"match the signature you provided. Check your key and signing method.</Message></Error>", http.StatusForbidden)
 	}))
-	defer bucket.Close()
+	t.Cleanup(bucket.Close)
+	return "{s3: {bucket: backups, region: us-east-1, endpoint: '" + bucket.URL + "'}}"
+}
+
+// A command lists several prefixes of a store. Their common failure is printed once.
+func TestWrongSecretIsPrintedOnce(t *testing.T) {
 	s := newSingleSite(t)
-	s.store = "{s3: {bucket: backups, region: us-east-1, endpoint: '" + bucket.URL + "'}}"
+	s.store = startRefusingStore(t)
 	s.configure()
 	s.lose()
 	for line, code := range map[string]int{"check dcs": 2, "restore dcs -y": 10, "repair dcs -y": 10} {
-		text := s.typed("AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=wrong requorum "+line, code)
+		text := s.typed(withWrongSecret+"requorum "+line, code)
 		t.Log(text)
 		if strings.Count(text, "s3://backups") != 1 || strings.Contains(text, "we calculated") {
 			t.Errorf("%s must name the failure once, and briefly:\n%s", line, text)
 		}
 	}
 
-	text := s.typed("AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=wrong requorum drill dcs", 10)
+	text := s.typed(withWrongSecret+"requorum drill dcs", 10)
 	if strings.Count(text, "s3://backups") != 1 {
 		t.Errorf("a drill must name the failure once:\n%s", text)
 	}
+}
+
+// The diagnosis, the restore and the backup after it all meet the failure of the second store.
+func TestPartlyDoneRepairPrintsTheCauseOnce(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 5)
+	s.backup()
+	want := s.rows()
+	s.second = startRefusingStore(t)
+	s.configure()
+	s.lose()
+
+	text := s.typed(withWrongSecret+"requorum repair dcs -y", command.ExitPartly)
+	if strings.Count(text, "s3://backups") != 1 {
+		t.Errorf("repair must name the failure once:\n%s", text)
+	}
+	etcdtest.MustEqual(t, want, s.rows())
 }

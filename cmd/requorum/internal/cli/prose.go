@@ -16,6 +16,9 @@ func (a *App) Shorten(n failure.Note) string {
 	return a.failures.Shorten(n)
 }
 
+// ShareFailures makes this command and its caller count as one command for [App.Shorten].
+func (a *App) ShareFailures(caller *App) { a.failures = caller.failures }
+
 // wrap makes the lines of a message fit the screen, unless the output is detailed.
 func (a *App) wrap(text string) string {
 	if a.IsDetailed() {

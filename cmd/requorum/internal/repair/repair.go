@@ -77,6 +77,7 @@ type repairRun struct {
 	discovered *setup.Cluster // nil unless this call has written the only configuration
 
 	checked  *check.Result // the last one
+	initial  *check.Result // the first one
 	steps    []repairStep
 	shown    []string // the causes that were printed
 	starting []string // the members whose starts have no result yet
@@ -137,6 +138,9 @@ func (r *repairRun) gather(ctx context.Context, known repair.Known) (_ diagnosis
 	}
 	if r.checked, err = check.Run(ctx, target, 0); err == nil {
 		r.reportStarts()
+	}
+	if r.initial == nil {
+		r.initial = r.checked
 	}
 	return r.checked.Facts, err
 }

@@ -189,7 +189,7 @@ func (r *repairRun) showLeft(report repaired) {
 	if len(report.Causes) == 0 || slices.ContainsFunc(report.Causes, isUnknown) {
 		for _, p := range report.Problems {
 			if r.discovered == nil || p.Name != health.RPO {
-				r.say("%s: %s", p.Severity, safetext.Line(r.Shorten(p.Note())))
+				r.say("%s: %s", p.Severity, safetext.Line(r.describeProblem(p)))
 			}
 		}
 	}
@@ -206,6 +206,20 @@ func (r *repairRun) showLeft(report repaired) {
 	if r.discovered != nil {
 		r.say("To set up backups: %s", safetext.Command("requorum", "init", r.Cluster.Name))
 	}
+}
+
+// describeProblem returns the text of a problem. Without -v, it does not repeat what a partly done remedy has printed.
+func (r *repairRun) describeProblem(p check.Entry) string {
+	isPartly := slices.ContainsFunc(r.steps, func(s repairStep) bool { return s.Code == cli.ExitPartly })
+	if p.Name != health.Unproven || !isPartly || r.IsDetailed() {
+		return r.Shorten(p.Note())
+	}
+
+	mayBeOfEarlierRun := slices.ContainsFunc(r.initial.Problems, func(e check.Entry) bool { return e.Name == p.Name })
+	if mayBeOfEarlierRun {
+		return r.Shorten(p.Note())
+	}
+	return "the restore did not prove everything; see " + r.Mention("status", r.Cluster.Name)
 }
 
 // showLastStep names the members that a reboot would stop. Enabling a unit is left to its owner, who may start it in

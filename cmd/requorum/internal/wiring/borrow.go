@@ -8,7 +8,12 @@ import (
 
 // Borrow lets a remedy use the logins and the tunnel of its repair, which know the machines that are silent. The lender
 // must not use them before DisconnectHosts. It is nil for other commands.
-func (env *Env) Borrow(lender *Target) { env.lender, env.IsRemedy = lender, lender != nil }
+func (env *Env) Borrow(lender *Target) {
+	env.lender, env.IsRemedy = lender, lender != nil
+	if env.IsRemedy {
+		env.ShareFailures(lender.App)
+	}
+}
 
 // transfers shows what is sent to hosts, on the reporter of the command that uses them now. The reporter can be nil.
 type transfers struct {
