@@ -116,10 +116,10 @@ func TestClonedMachineIsStopped(t *testing.T) {
 	c := newClonedSite(t, func(*clonedSite) {})
 	c.write(c.site, "/production/", 3)
 	c.write(c.staging, "/staging/", 20)
-	restart := func(until string) {
+	restart := func(awaited string) {
 		c.serve.Kill(t)
 		c.serve = c.start("serve")
-		c.serve.WaitStderr(t, until)
+		c.serve.WaitStderr(t, awaited)
 	}
 	restart("have stored different changes")
 	c.run("verify", "dcs").Exits(t, command.ExitOK)
@@ -197,7 +197,8 @@ func TestClonedMachineAndKilledRestore(t *testing.T) {
 		released.run("restore", "dcs", "--yes").Exits(t, command.ExitError, "newer requorum (format 10)")
 	}
 
-	if r := c.restore(); !r.Resumed {
+	r := c.restore()
+	if !r.Resumed {
 		t.Errorf("the run was not continued: %+v", r)
 	}
 	etcdtest.MustEqual(t, want, c.rows())

@@ -21,9 +21,9 @@ func TestLinesDeletedByAge(t *testing.T) {
 	s.backup()
 
 	deleteLines()
-	s.run("check", "dcs", "--wait", "0").Exits(t, 1, "nothing below lines/")
+	s.run("check", "dcs", "--wait", "0").Exits(t, checkWarning, "nothing below lines/")
 	s.backup()
-	s.run("check", "dcs", "--wait", "0").Exits(t, 0)
+	s.run("check", "dcs", "--wait", "0").Exits(t, command.ExitOK)
 
 	want := s.rows()
 	deleteLines()

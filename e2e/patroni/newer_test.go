@@ -122,9 +122,9 @@ func TestUnknownPrimaryKeepsItsSlots(t *testing.T) {
 	l.demoted("c")
 	l.startWithoutEtcd("a")
 	l.startWithoutEtcd("b")
-	if r := l.restore(agents.NoLoss); !strings.Contains(fmt.Sprint(r), "sets ignore_slots") ||
-		!strings.Contains(fmt.Sprint(r), "--set ignore_slots=null") {
-		t.Errorf("no note on the settings: %+v", r)
+	report := fmt.Sprint(l.restore(agents.NoLoss))
+	if !strings.Contains(report, "sets ignore_slots") || !strings.Contains(report, "--set ignore_slots=null") {
+		t.Errorf("no note on the settings: %s", report)
 	}
 	l.keepsSlot("c")
 }

@@ -108,7 +108,10 @@ func (s *site) restartOneEmpty() {
 	s.boot(m)
 
 	deadline := time.Now().Add(patience)
-	for clusterOf(m.DataDir) == 0 && time.Now().Before(deadline) {
+	for clusterOf(m.DataDir) == 0 {
+		if time.Now().After(deadline) {
+			s.t.Fatalf("%s has not founded a cluster within %s", m.Name, patience)
+		}
 		time.Sleep(20 * time.Millisecond)
 	}
 }
@@ -119,6 +122,7 @@ func (s *site) restoreByFirstOffer(want state) {
 	s.checkServes(want)
 }
 
+// checkServes checks that the cluster serves exactly this state.
 func (s *site) checkServes(want state) {
 	got := s.current().last().state
 	if !s.serves() || !maps.Equal(got, want) {

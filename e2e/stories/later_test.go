@@ -126,8 +126,8 @@ func (s *site) canBeCloned() bool {
 	return isAlone && s.hasCapture() && s.serves() && !s.storeMissing && len(s.unfinished) == 0 && !s.isSurprising()
 }
 
-// runClone starts a copy of the machine, with its data dir, its spool and its stores. Both run serve, and take so many
-// writes. Then the copy is switched off for good.
+// runClone starts a copy of the machine, with its data dir, spool and stores. Both run serve, and take the given
+// numbers of writes. Then the copy is switched off for good.
 func (s *site) runClone(ownWrites, clonedWrites int) {
 	s.unusual = true
 

@@ -47,8 +47,12 @@ func (w *World) Facts(known repair.Known) diagnosis.Facts {
 // revision, like a cluster from before a restore.
 func (w *World) isSeenToGoBack() bool {
 	leader := w.answeringLeader()
-	return leader != nil && w.isStoreKnown() && !w.isAfterBackup(leader.disk) &&
-		(len(without(w.backup().writes(), leader.disk.writes())) > 0 || leader.disk.revision() < w.backup().revision())
+	if leader == nil || !w.isStoreKnown() || w.isAfterBackup(leader.disk) {
+		return false
+	}
+
+	lacksWrites := len(without(w.backup().writes(), leader.disk.writes())) > 0
+	return lacksWrites || leader.disk.revision() < w.backup().revision()
 }
 
 // findWaysBack lets package decide compare the disks of members that do not serve with the backup. It needs all disks.

@@ -253,7 +253,8 @@ func (w *World) canStartWithoutLoss(known repair.Known) bool {
 // the cluster has all their writes, and those of the stores.
 func (w *World) canRejoinWithoutLoss(c diagnosis.Cause) bool {
 	leader := w.leader().disk
-	if len(c.Members) == 0 || w.isStoreKnown() && len(w.lacks(w.backup().writes())) > 0 {
+	lacksStoredWrites := w.isStoreKnown() && len(w.lacks(w.backup().writes())) > 0
+	if len(c.Members) == 0 || lacksStoredWrites {
 		return w.isStoreKnown() && w.backup().cluster == leader.cluster && len(w.lacks(w.readable())) == 0
 	}
 	m := w.member(c.Members[0])

@@ -86,7 +86,7 @@ func (w *World) commit(writes ...write) {
 	w.acknowledged = append(w.acknowledged, writes...)
 }
 
-// breakMembers gives each member one of [LaterValues], and reports whether the cluster was whole, which that needs.
+// breakMembers gives each member one of [LaterValues]. It does nothing and returns false unless the cluster is whole.
 func (w *World) breakMembers(values []Value) bool {
 	if !w.isWhole() {
 		return false

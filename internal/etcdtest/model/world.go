@@ -49,7 +49,7 @@ type World struct {
 	writes         write // the number of the last one
 	// unfinished is a run that has failed, or nil.
 	unfinished  *decide.OpenRun
-	interrupted advice.Command // that has begun the unfinished run, whose plan keeps its flags
+	interrupted advice.Command // the command of the unfinished run, whose plan keeps its flags
 	isUnproven  bool           // that run lacks only its proof
 }
 
