@@ -69,8 +69,8 @@ func (r *backupRun) chooseMembers(ctx context.Context) (*clusterState, error) {
 	}
 	if d := r.Client.CompareData(ctx, all); d.What != "" {
 		usable = d.Agreeing(usable)
-		r.alert(fmt.Sprintf("members have different data, and %s is backed up: %s; for the repair: %s",
-			usable[0].Label(), d.What, advice.Mention(ctx, "check", r.Cluster)))
+		found := fmt.Sprintf("members have different data, and %s is backed up: %s", usable[0].Label(), d.What)
+		r.alert(ctx, advice.Ending(found+"; for the repair: ", "check", r.Cluster))
 	}
 	for _, a := range usable[0].Alarms { // every member has the same list
 		r.warn("the cluster has a %s alarm about member %016x", a.Type, a.MemberID)
@@ -88,14 +88,21 @@ func (r *backupRun) chooseMembers(ctx context.Context) (*clusterState, error) {
 		r.seen.Revision, r.seen.RaftTerm = max(r.seen.Revision, m.Revision), max(r.seen.RaftTerm, m.RaftTerm)
 	}
 	s.asked, s.revision = r.seen.Time, r.seen.Revision
-	var alerts []string
-	if s.line, s.newLine, alerts, err = r.Repository.Continue(ctx, *r.seen); err != nil {
+
+	var found []string
+	s.line, s.newLine, found, err = r.Repository.Continue(ctx, *r.seen)
+	if err != nil {
 		return nil, err
+	}
+
+	var alerts []advice.Sentence
+	for _, text := range found {
+		alerts = append(alerts, advice.Text(text))
 	}
 	alerts = r.compareHistory(ctx, s, all, alerts)
 	alerts = append(alerts, r.compareClusters(ctx, s)...)
 	for _, a := range alerts {
-		r.alert(a)
+		r.alert(ctx, a)
 	}
 	if !s.newLine {
 		r.seen.Line = s.line.Line

@@ -183,9 +183,9 @@ func (r *backupRun) gapSince(last catalog.Snapshot, source *clusterState, snaps 
 func (r *backupRun) compareKeys(ctx context.Context, last *catalog.Manifest, m catalog.Manifest) {
 	isHalved := last != nil && m.Keys < last.Keys/2
 	if isHalved && lineage.BackupOf(*last).HasTwice(m.Keys, m.LeasedKeys, m.TransientKeys) {
-		r.alert(fmt.Sprintf("the cluster has %d keys, fewer than half of the %d in the last backup, %s of %s: "+
-			"if that was not intended, protect that backup: %s",
-			m.Keys, last.Keys, last.ID, last.Time.Format(time.RFC3339), advice.Mention(ctx, "keep", r.Cluster, last.ID)))
+		found := fmt.Sprintf("the cluster has %d keys, fewer than half of the %d in the last backup, %s of %s",
+			m.Keys, last.Keys, last.ID, last.Time.Format(time.RFC3339))
+		r.alert(ctx, advice.Ending(found+": if that was not intended, protect that backup: ", "keep", r.Cluster, last.ID))
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
@@ -21,7 +20,7 @@ var ErrForeign = errors.New("another cluster's backups are at stake")
 
 // compareClusters compares the cluster that is backed up with the configured members, and, if a line is about to be
 // opened for it, with the newest backup. If it may be another cluster, the line is unconfirmed. It returns alerts.
-func (r *backupRun) compareClusters(ctx context.Context, s *clusterState) (alerts []string) {
+func (r *backupRun) compareClusters(ctx context.Context, s *clusterState) (alerts []advice.Sentence) {
 	e := identity.Gather(ctx, identity.Live("at the endpoints", s.usable[0].ClusterID, s.members), r.Configured)
 	if s.newLine {
 		e.Backups = func() []identity.Cluster { return identity.Newest(ctx, r.Repository) }
@@ -31,12 +30,14 @@ func (r *backupRun) compareClusters(ctx context.Context, s *clusterState) (alert
 		if f.Kind == identity.MixedUp {
 			alert = f.What + ": correct endpoints or members."
 		}
-		if s.newLine {
-			s.line.Elsewhere = true
-			alert += fmt.Sprintf(" Until somebody confirms line %s, its backups are restored only by name. "+
-				"To confirm it: %s", s.line.Line, advice.Mention(ctx, "lines accept", r.Cluster, s.line.Line))
+		if !s.newLine {
+			alerts = append(alerts, advice.Text(alert))
+			continue
 		}
-		alerts = append(alerts, alert)
+
+		s.line.Elsewhere = true
+		alert += " Until somebody confirms line " + s.line.Line + ", its backups are restored only by name."
+		alerts = append(alerts, advice.Ending(alert+" To confirm it: ", "lines accept", r.Cluster, s.line.Line))
 	}
 	return alerts
 }
@@ -44,7 +45,7 @@ func (r *backupRun) compareClusters(ctx context.Context, s *clusterState) (alert
 // compareHistory compares the cluster with its latest backup, because its data can show a new history that revision and
 // raft term do not show. The line of a cluster that was started empty is unconfirmed. alerts are those about the line.
 func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []cluster.MemberStatus,
-	alerts []string) []string {
+	alerts []advice.Sentence) []advice.Sentence {
 	h := identity.CompareHistory(ctx, r.Client, all, r.Repository, r.Now())
 	// Only their seconds tell the order of two backups of one revision, which can differ in users and roles.
 	if wait := h.Backup.Time.Add(time.Second).Sub(r.Now()); h.Backup.Revision == s.revision && wait <= time.Second {
@@ -52,14 +53,14 @@ func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []c
 	}
 	if h.New && !s.newLine {
 		s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
-		alerts = []string{"a new history has begun without a restore: " + h.Line.Reason}
+		alerts = []advice.Sentence{advice.Text("a new history has begun without a restore: " + h.Line.Reason)}
 	}
 	if s.newLine && h.WentBack == "" && identity.BeganEmpty(s.usable[0]) {
 		if missing := r.describeMissing(ctx, s.revision); missing != "" {
 			s.line.Empty = true
-			return append(alerts, fmt.Sprintf("%s, so the cluster may have gone back, and the new backup does not become "+
-				"the latest: put that backup back, or restore it; or, to keep what runs now: %s",
-				missing, advice.Mention(ctx, "lines accept", r.Cluster, s.line.Line)))
+			return append(alerts, advice.Ending(missing+", so the cluster may have gone back, and the new backup does "+
+				"not become the latest: put that backup back, or restore it; or, to keep what runs now: ",
+				"lines accept", r.Cluster, s.line.Line))
 		}
 	}
 	if !s.newLine && !h.Recorded || h.WentBack == "" || !h.Line.Empty {
@@ -67,9 +68,10 @@ func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []c
 	}
 	s.line.Empty = true
 	h.Line = s.line
-	alerts = append(alerts, h.WentBack+". The new backup does not become the latest: "+
-		h.Advice(advice.CallOf(ctx), r.Cluster))
-	return []string{strings.Join(alerts, "; ")}
+	alerts = append(alerts, func(call advice.Call) string {
+		return h.WentBack + ". The new backup does not become the latest: " + h.Advice(call, r.Cluster)
+	})
+	return []advice.Sentence{advice.Join("; ", alerts...)}
 }
 
 // describeMissing describes the backups that a new line would have to be compared with, if no store lists them.
@@ -106,7 +108,7 @@ func (r *backupRun) leaveLine(ctx context.Context, s *clusterState, m cluster.Me
 	r.seen.Line = ""
 	h := identity.Contradicted(lines, s.line, last, *r.seen)
 	s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
-	r.alert("a new history has begun without a restore: " + h.Line.Reason)
+	r.alert(ctx, advice.Text("a new history has begun without a restore: "+h.Line.Reason))
 	r.doubtLine(ctx, s, m)
 	return errNewLine
 }
@@ -117,8 +119,9 @@ func (r *backupRun) doubtLine(ctx context.Context, s *clusterState, m cluster.Me
 		return
 	}
 	s.line.Empty = true
-	r.alert("the new backup does not become the latest: " +
-		identity.Continuity{Line: s.line}.Advice(advice.CallOf(ctx), r.Cluster))
+	r.alert(ctx, func(call advice.Call) string {
+		return "the new backup does not become the latest: " + identity.Continuity{Line: s.line}.Advice(call, r.Cluster)
+	})
 }
 
 // isElsewhere reports whether a line may be another cluster's.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/store/failure"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -27,6 +28,7 @@ type backupRun struct {
 	mu       sync.Mutex // for the fields below
 	seconds  map[string]float64
 	warnings []string
+	stored   []string // the warnings without the options of this call, for the manifest
 	alerts   []string
 }
 
@@ -86,17 +88,23 @@ func (r *backupRun) warn(format string, args ...any) {
 	r.Log.Warn(note.Text, note.Attr())
 }
 
-func (r *backupRun) alert(text string) {
-	r.warn("%s", text)
+// alert adds a warning that needs a person soon.
+func (r *backupRun) alert(ctx context.Context, sentence advice.Sentence) {
+	text := sentence(advice.CallOf(ctx))
+	r.Log.Warn(text)
+
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.alerts = append(r.alerts, text)
-	r.mu.Unlock()
+	r.warnings = append(r.warnings, text)
+	r.stored = append(r.stored, sentence(nil))
 }
 
 // addWarning adds a warning to the manifest and the result.
 func (r *backupRun) addWarning(text string) {
 	r.mu.Lock()
 	r.warnings = append(r.warnings, text)
+	r.stored = append(r.stored, text)
 	r.mu.Unlock()
 }
 

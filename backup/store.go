@@ -93,7 +93,7 @@ func (r *backupRun) commit(ctx context.Context, source *clusterState, up *reposi
 			return manifest, err
 		}
 	}
-	manifest.Warnings = r.warnings
+	manifest.Warnings = r.stored
 	return up.Commit(ctx, manifest)
 }
 

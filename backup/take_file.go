@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/history/deletion"
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/k8s/kube"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -71,7 +72,7 @@ func (r *backupRun) backUpFile(ctx context.Context) (Result, error) {
 	}
 
 	if replacesLine || f.beginsLine(source.line, running) {
-		source.line, source.newLine = r.lineOfFile(f, lines, source.line, running), true
+		source.line, source.newLine = r.lineOfFile(ctx, f, lines, source.line, running), true
 	}
 	source.asked, source.revision = f.modified, f.report.Revision
 	manifest.ClusterID = source.line.ClusterID
@@ -188,7 +189,7 @@ func (f snapshotFile) beginsLine(current catalog.Line, running identity.Cluster)
 }
 
 // lineOfFile returns a new line. If no member reports the cluster id, it makes one of the ids of the members.
-func (r *backupRun) lineOfFile(f snapshotFile, lines []catalog.Line, parent catalog.Line,
+func (r *backupRun) lineOfFile(ctx context.Context, f snapshotFile, lines []catalog.Line, parent catalog.Line,
 	running identity.Cluster) catalog.Line {
 	sum := sha256.Sum256(fmt.Append(nil, f.cluster.Members))
 	line := catalog.Line{
@@ -201,7 +202,7 @@ func (r *backupRun) lineOfFile(f snapshotFile, lines []catalog.Line, parent cata
 		line.Reason = "the cluster in " + filepath.Base(r.File) + " was rebuilt since backup " + f.previous.ID
 	}
 	if f.previous != nil && r.ReplaceLine != parent.Line {
-		r.alert("a new history has begun: " + line.Reason)
+		r.alert(ctx, advice.Text("a new history has begun: "+line.Reason))
 	}
 	return line
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/store/changes"
-	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -25,7 +24,8 @@ func (d *drill) proveChanges(ctx context.Context) ([]string, error) {
 	if damage := cmp.Or(proof.Damage, d.broken); damage != nil {
 		_, expected := describe(proofStep)
 		return proof.Evidence, &mismatch{err: repository.ErrVerify, expected: expected, found: damage.Error(),
-			try: "take a backup, so that a restore does not need these changes: " + advice.Mention(ctx, "backup", d.Cluster)}
+			try:     "take a backup, so that a restore does not need these changes: ",
+			command: []string{"backup", d.Cluster}}
 	}
 	if len(proof.Evidence) == 0 {
 		return []string{"not compared: no changes were captured next to this backup"}, nil

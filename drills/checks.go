@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -125,8 +124,8 @@ func (d *drill) checkContent(ctx context.Context, backup, restored Contents) ([]
 	if c.Compared != d.report.Source.Keys {
 		return nil, &mismatch{
 			err: repository.ErrVerify, expected: fmt.Sprintf("the manifest's %d keys", d.report.Source.Keys),
-			found: fmt.Sprintf("%d keys in the backup", c.Compared),
-			try:   advice.Mention(ctx, "verify", d.Cluster, d.snap.ID),
+			found:   fmt.Sprintf("%d keys in the backup", c.Compared),
+			command: []string{"verify", d.Cluster, d.snap.ID},
 		}
 	}
 	if err := c.check(); err != nil {
@@ -165,7 +164,7 @@ func (d *drill) checkAccess(ctx context.Context, backup, restored Contents) ([]s
 		return nil, &mismatch{
 			err: repository.ErrVerify, expected: "authentication " + onOff(d.manifest.AuthEnabled) +
 				" as in the manifest",
-			found: "authentication " + onOff(before.Enabled), try: advice.Mention(ctx, "verify", d.Cluster, d.snap.ID),
+			found: "authentication " + onOff(before.Enabled), command: []string{"verify", d.Cluster, d.snap.ID},
 		}
 	}
 	return []string{fmt.Sprintf("authentication is %s; %d users and %d roles, all as in the backup",
@@ -216,9 +215,9 @@ func (d *drill) compareRunning(ctx context.Context, stored Untouched) (_ []strin
 	if c.Hash == "different" {
 		return evidence, &mismatch{
 			err: repository.ErrVerify, expected: "a hash equal to the backup's, or one that cannot be compared",
-			found: c.Why,
-			try: "compare the members with each other: " + advice.Mention(ctx, "check", d.Cluster) +
-				"; one of them may be corrupt, or the backup is of another cluster",
+			found:   c.Why,
+			try:     "a member may be corrupt, or the backup is of another cluster; compare the members with each other: ",
+			command: []string{"check", d.Cluster},
 		}
 	}
 	return evidence, nil

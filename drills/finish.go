@@ -111,7 +111,7 @@ func (c *Common) finish(ctx context.Context, r *Report, snap catalog.Snapshot, e
 	}
 	r.OK = r.Outcome == Proven
 	if err != nil {
-		r.Failure = c.failure(ctx, err)
+		r.Failure = c.failure(nil, err) // other machines read the stored report
 		if len(r.Objectives) == 0 {
 			// only for the measured values, because the drill failed for another reason
 			_, _ = checkObjectives(r, Asked{})
@@ -145,6 +145,10 @@ func (c *Common) finish(ctx context.Context, r *Report, snap catalog.Snapshot, e
 	storeErr := errors.Join(c.Repository.StoreDrill(ctx, drill, files), c.Repository.Record(ctx, c.record(r)))
 	if verdict != nil { // after the report to which it refers
 		storeErr = errors.Join(storeErr, c.Repository.MarkDrilled(ctx, snap, *verdict))
+	}
+
+	if err != nil {
+		r.Failure = c.failure(advice.CallOf(ctx), err)
 	}
 	if storeErr != nil {
 		err = errors.Join(err, &StoreFailure{storeErr})
@@ -202,7 +206,7 @@ func (c *Common) files(r *Report) (map[string][]byte, error) {
 }
 
 // failure describes an error: the step, what it expected, what it found, and what to try.
-func (c *Common) failure(ctx context.Context, err error) *Failure {
+func (c *Common) failure(call advice.Call, err error) *Failure {
 	f := &Failure{Step: "drill", Found: err.Error(), Code: c.Code(err)}
 	var at *stepError
 	if errors.As(err, &at) {
@@ -212,15 +216,18 @@ func (c *Common) failure(ctx context.Context, err error) *Failure {
 	var known *mismatch
 	if errors.As(err, &known) {
 		f.Expected, f.Found, f.Try = known.expected, known.found, known.try
+		if known.command != nil {
+			f.Try += call.Mention(known.command[0], known.command[1:]...)
+		}
 	}
 	if f.Try == "" {
 		f.Try = c.Advise(err)
 	}
 	if f.Try == "" {
 		f.Try = map[string]string{
-			"source": advice.Mention(ctx, "list", c.Cluster),
-			"fetch":  advice.Mention(ctx, "verify", c.Cluster) + ", and look at the other stores' copies",
-			"check":  advice.Mention(ctx, "verify", c.Cluster) + "; take another backup",
+			"source": call.Mention("list", c.Cluster),
+			"fetch":  call.Mention("verify", c.Cluster) + ", and look at the other stores' copies",
+			"check":  call.Mention("verify", c.Cluster) + "; take another backup",
 			"agents": "look at the checks of each agent in this report",
 		}[f.Step]
 	}

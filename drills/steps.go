@@ -194,7 +194,8 @@ func (e *stepError) Unwrap() error { return e.err }
 // mismatch is an error that reports what a step expected, what it found, and what to try.
 type mismatch struct {
 	expected, found, try string
-	err                  error // determines the exit code; can be nil
+	command              []string // follows try: a verb of requorum and its words; can be nil
+	err                  error    // determines the exit code; can be nil
 }
 
 func (f *mismatch) Error() string {

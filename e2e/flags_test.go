@@ -128,6 +128,27 @@ func TestDamagedBackupByFlags(t *testing.T) {
 	}
 }
 
+// Other machines read a manifest, so only the terminal gets the flags of the call.
+func TestStoredAdviceHasNoFlags(t *testing.T) {
+	t.Parallel()
+	s := newSingleSite(t)
+	u := newFlagUser(s)
+	s.put(1, 9)
+	u.run("backup", "prod").Exits(t, command.ExitOK)
+	s.lose()
+	s.Start(t)
+
+	var empty taken
+	printed := u.run("backup", "prod", "-o", "json").Exits(t, command.ExitOK, "lines accept", " --store ")
+	printed.Decode(t, &empty)
+
+	dir := filepath.Dir(filepath.Join(u.options.Dir, u.store, "prod", empty.Data.Key))
+	manifest := string(read(t, filepath.Join(dir, "manifest.json")))
+	if !strings.Contains(manifest, "lines accept") || strings.Contains(manifest, "--store") {
+		t.Errorf("the manifest must have the advice without --store:\n%s", manifest)
+	}
+}
+
 // The advice of status ends the alarm about an empty start.
 func TestEmptyStartByFlags(t *testing.T) {
 	t.Parallel()
