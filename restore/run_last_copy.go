@@ -104,7 +104,8 @@ func (x *execution) hasSource(ctx context.Context) bool {
 		seen, now := lineage.Log(x.plan.Disks[s.Name]), s.Log
 		// A member that restarts empty can reach the index again, but has other entries, or the first term.
 		continues := now.ChangeSum == seen.ChangeSum || now.Term > seen.Term || src.Kind == state.KindCluster
-		return s.Name == src.ID && now.Problem == seen.Problem && now.ClusterID == seen.ClusterID && continues &&
+		isReadAlike := (now.Problem == "") == (seen.Problem == "")
+		return s.Name == src.ID && isReadAlike && now.ClusterID == seen.ClusterID && continues &&
 			now.Compare(seen) >= 0 && s.MaxRevision() >= src.Revision
 	})
 }

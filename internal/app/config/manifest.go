@@ -14,6 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/requorum/requorum/internal/text/released"
 	"github.com/requorum/requorum/internal/text/setting"
 )
 
@@ -325,9 +326,6 @@ func (w *recovery) markSecret(n *yaml.Node, key string) {
 	}
 }
 
-// RecoveredMark begins the result of [FromManifest].
-const RecoveredMark = "# Recovered by requorum"
-
 const untrusted = "UNTRUSTED: whoever can write to the store\n" +
 	"# could have written it. Read it before any command uses it, also requorum config check."
 
@@ -338,7 +336,7 @@ func MarkSigned(file []byte) []byte {
 
 // head returns the comment at the top of the file.
 func (w *recovery) head() string {
-	lines := []string{RecoveredMark + " from the manifest of a backup. " + untrusted}
+	lines := []string{released.RecoveredMark + " from the manifest of a backup. " + untrusted}
 	for _, part := range []struct {
 		title string
 		items []string

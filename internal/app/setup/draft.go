@@ -13,15 +13,10 @@ import (
 	"github.com/requorum/requorum/internal/k8s/distribution"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/loopback"
+	"github.com/requorum/requorum/internal/text/released"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/restore"
-)
-
-// These texts begin the file of init, and the members in it if they are a comment.
-const (
-	initMark       = "# Written by requorum init"
-	missingMembers = "    # A restore needs the members."
 )
 
 // A Draft is a configuration that init writes.
@@ -56,7 +51,7 @@ func (d Draft) Text() string {
 	if d.isForRepair {
 		line("# Written by requorum repair on %s. The next repair replaces it, unless you edit it.", d.Host)
 	} else {
-		line(initMark+" on %s. docs/reference/configuration.md explains all keys.", d.Host)
+		line(released.InitMark+" on %s. docs/reference/configuration.md explains all keys.", d.Host)
 	}
 	var names []string
 	for i := range d.Stores {
@@ -221,7 +216,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 		if d.found.unusable != nil {
 			what = "init has warned of one: correct it"
 		}
-		line(missingMembers+" %s and remove the # before these lines.", what)
+		line(released.MissingMembers+" %s and remove the # before these lines.", what)
 		comment = "# "
 	}
 	known := func(value string) string {

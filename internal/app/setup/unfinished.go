@@ -8,16 +8,17 @@ import (
 
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/released"
 )
 
 // commentedMembers matches what [Draft.writeMembers] writes if it does not know all members.
-var commentedMembers = regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(missingMembers) +
+var commentedMembers = regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(released.MissingMembers) +
 	`.*\n    # members:\n(?:    #   .*\n)+`)
 
 // IsFromInit reports whether init or config recover has written a file.
 func IsFromInit(file string) bool {
 	text, _ := disk.ReadFile(file) // a file that cannot be read is not changed
-	return bytes.HasPrefix(text, []byte(initMark)) || bytes.HasPrefix(text, []byte(config.RecoveredMark))
+	return bytes.HasPrefix(text, []byte(released.InitMark)) || bytes.HasPrefix(text, []byte(released.RecoveredMark))
 }
 
 // MembersText returns the members as lines of the cluster's configuration. They are a comment unless the draft is

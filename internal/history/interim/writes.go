@@ -125,8 +125,12 @@ func (p Plan) hasNewDatabase(d lineage.Disk) bool {
 // isUnchanged reports whether a raft log has the last change and the damage that the plan saw.
 func (p Plan) isUnchanged(d lineage.Disk) bool {
 	seen, wasSeen := p.Disks[d.Name]
-	hasSameDamage := d.Log.Problem == seen.Problem && d.Log.Damage == seen.Damage
-	return wasSeen && d.Log.Change == seen.Change && hasSameDamage
+	if !wasSeen || d.Log.Change != seen.Change || !d.Log.HasFlawsOf(seen) {
+		return false
+	}
+
+	// Damage at another place can hide other entries.
+	return d.HasWholeLog() || d.Log.Index == seen.Index
 }
 
 // findInStores returns a backup or captured changes that may have more than the plan knew of, or nil.

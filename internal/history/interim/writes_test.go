@@ -34,6 +34,23 @@ func outcomeOf(w Writes) Place {
 	return excluded
 }
 
+// A later version can describe the same damage in other words.
+func TestRewordedDamageIsUnchanged(t *testing.T) {
+	seen := lineage.Log{Index: 12, Change: 9, ChangeSum: 1, Damage: "torn"}
+	plan := Plan{Disks: map[string]lineage.Log{"m1": seen}}
+
+	now := lineage.Disk{Name: "m1", Log: seen}
+	now.Log.Damage = "it ends within an entry"
+	if !plan.isUnchanged(now) {
+		t.Error("other words count as a change of the disk")
+	}
+
+	now.Log.Index--
+	if plan.isUnchanged(now) {
+		t.Error("damage at another place counts as unchanged")
+	}
+}
+
 // The disk of m1 is unchanged. Each case has one more disk.
 func TestFindWritesOnDisks(t *testing.T) {
 	for _, c := range []struct {

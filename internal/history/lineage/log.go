@@ -38,6 +38,14 @@ type Log struct {
 	DBMissing bool `json:"db_missing,omitempty"`
 }
 
+// HasFlawsOf reports whether both logs are whole, damaged or unreadable alike. The descriptions do not count, because
+// another version can have written one of them.
+func (l Log) HasFlawsOf(o Log) bool {
+	isReadAlike := (l.Problem == "") == (o.Problem == "")
+	endsAlike := (l.Damage == "") == (o.Damage == "")
+	return isReadAlike && endsAlike
+}
+
 // Compare orders logs as an election does: by the term of the last entry, then by its index.
 func (l Log) Compare(o Log) int {
 	return cmp.Or(cmp.Compare(l.Term, o.Term), cmp.Compare(l.Index, o.Index))
