@@ -130,7 +130,6 @@ func TestDamagedBackupByFlags(t *testing.T) {
 
 // Other machines read a manifest, so only the terminal gets the flags of the call.
 func TestStoredAdviceHasNoFlags(t *testing.T) {
-	t.Parallel()
 	s := newSingleSite(t)
 	u := newFlagUser(s)
 	s.put(1, 9)
