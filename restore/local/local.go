@@ -24,13 +24,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/user"
 	"time"
 
 	"github.com/requorum/requorum/internal/hosts/docker"
 	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/internal/sys/mounts"
+	"github.com/requorum/requorum/internal/sys/users"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -69,8 +69,8 @@ func Among(cluster []restore.Member) *Host {
 func Owner(token string) restore.Owner {
 	o := restore.Owner{Token: token, PID: os.Getpid(), Boot: procs.BootID(), Start: procs.StartTime(os.Getpid())}
 	o.Host, _ = os.Hostname()
-	if u, err := user.Current(); err == nil {
-		o.User = u.Username
+	if u, err := users.Current(); err == nil {
+		o.User = u.Name
 	}
 	return o
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/hosts/hostrpc"
+	"github.com/requorum/requorum/internal/sys/users"
 )
 
 const (
@@ -147,8 +147,8 @@ func complaint(stderr string) string {
 // configuration below $HOME.
 func (q hostQuery) configFile() (path string, remove func(), err error) {
 	remove = func() {}
-	u, err := user.Current()
-	if q.config != "" || q.local.name != "" || err != nil || filepath.Clean(u.HomeDir) == filepath.Clean(homeDir()) {
+	u, err := users.Current()
+	if q.config != "" || q.local.Name != "" || err != nil || filepath.Clean(u.Home) == filepath.Clean(homeDir()) {
 		return q.config, remove, nil
 	}
 	f, err := os.CreateTemp("", "requorum-ssh-config-*")

@@ -207,7 +207,7 @@ func readCertificate(path string) (*gossh.Certificate, error) {
 // agentKeys returns the keys of the SSH agent.
 func (k *keyring) agentKeys(ctx context.Context) []gossh.Signer {
 	sudoUser := shell.SudoUser()
-	if sudoUser != "" && k.local.name == "" {
+	if sudoUser != "" && k.local.Name == "" {
 		k.note("with sudo, the keys of %s are used only if ssh.local_user names that user", sudoUser)
 	}
 	if k.agent == "" && sudoUser != "" {

@@ -5,38 +5,33 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
-	"strconv"
 	"syscall"
+
+	"github.com/requorum/requorum/internal/sys/users"
 )
 
 // A localUser is the user of this machine whose SSH configuration, keys and known hosts are used. The zero value is the
 // user of this process.
-type localUser struct {
-	name, dir string
-	uid, gid  uint32
-}
+type localUser struct{ users.User }
 
 // localUser returns the user that the options name. Only root can act as another user.
 func (o Options) localUser() (localUser, error) {
 	if o.LocalUser == "" || os.Geteuid() != 0 {
 		return localUser{}, nil
 	}
-	u, err := user.Lookup(o.LocalUser)
+	u, err := users.Lookup(o.LocalUser)
 	if err != nil {
 		return localUser{}, fmt.Errorf("ssh.local_user: %w: name a user of this machine, or remove the key", err)
 	}
-	uid, uidErr := strconv.ParseUint(u.Uid, 10, 32)
-	gid, gidErr := strconv.ParseUint(u.Gid, 10, 32)
-	return localUser{u.Username, u.HomeDir, uint32(uid), uint32(gid)}, cmp.Or(uidErr, gidErr)
+	return localUser{u}, nil
 }
 
-func (u localUser) login() string { return cmp.Or(u.name, currentUser()) }
+func (u localUser) login() string { return cmp.Or(u.Name, currentUser()) }
 
-func (u localUser) id() int { return cmp.Or(int(u.uid), os.Getuid()) }
+func (u localUser) id() int { return cmp.Or(u.UID, os.Getuid()) }
 
-func (u localUser) homeDir() string { return cmp.Or(u.dir, homeDir()) }
+func (u localUser) homeDir() string { return cmp.Or(u.Home, homeDir()) }
 
 // home returns the path of a file in the user's .ssh directory.
 func (u localUser) home(name string) string { return filepath.Join(u.homeDir(), ".ssh", name) }
@@ -45,12 +40,17 @@ func (u localUser) home(name string) string { return filepath.Join(u.homeDir(), 
 // neither the rights nor the variables of root.
 func (u localUser) prepare(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if u.name == "" {
+	if u.Name == "" {
 		return
 	}
-	cmd.SysProcAttr.Credential = &syscall.Credential{Uid: u.uid, Gid: u.gid}
+
+	credential, err := u.Credential()
+	if err != nil { // a directory server that is down must not prevent a restore; fewer groups give fewer rights
+		credential = &syscall.Credential{Uid: uint32(u.UID), Gid: uint32(u.GID)}
+	}
+	cmd.SysProcAttr.Credential = credential
 	cmd.Dir = "/"
-	cmd.Env = []string{"HOME=" + u.dir, "USER=" + u.name, "SHELL=/bin/sh", "PATH=" + os.Getenv("PATH"),
+	cmd.Env = []string{"HOME=" + u.Home, "USER=" + u.Name, "SHELL=/bin/sh", "PATH=" + os.Getenv("PATH"),
 		"SSH_AUTH_SOCK=" + os.Getenv("SSH_AUTH_SOCK")}
 }
 
@@ -59,16 +59,16 @@ func homeDir() string {
 	if dir, err := os.UserHomeDir(); err == nil {
 		return dir
 	}
-	if u, err := user.Current(); err == nil && u.HomeDir != "" {
-		return u.HomeDir
+	if u, err := users.Current(); err == nil && u.Home != "" {
+		return u.Home
 	}
 	return "/nonexistent"
 }
 
 // currentUser returns the name of the user who runs this process.
 func currentUser() string {
-	if u, err := user.Current(); err == nil {
-		return u.Username
+	if u, err := users.Current(); err == nil {
+		return u.Name
 	}
 	return os.Getenv("USER")
 }

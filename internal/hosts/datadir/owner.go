@@ -4,12 +4,12 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
 	"strconv"
 	"syscall"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/sys/users"
 )
 
 const rootID = 0
@@ -23,8 +23,8 @@ type Owner struct{ uid, gid int }
 // String returns the name of the user, or its number if it has no name.
 func (o Owner) String() string {
 	id := strconv.Itoa(o.uid)
-	if u, err := user.LookupId(id); err == nil {
-		return u.Username
+	if u, err := users.Lookup(id); err == nil {
+		return u.Name
 	}
 	return id
 }
@@ -52,16 +52,11 @@ func chooseOwner(dataDir string) Owner {
 		}
 	}
 
-	u, err := user.Lookup(serviceUser)
+	u, err := users.Lookup(serviceUser)
 	if err != nil {
 		return self
 	}
-	uid, uidErr := strconv.Atoi(u.Uid)
-	gid, gidErr := strconv.Atoi(u.Gid)
-	if errors.Join(uidErr, gidErr) != nil {
-		return self
-	}
-	return Owner{uid, gid}
+	return Owner{u.UID, u.GID}
 }
 
 // takeTree gives the owner a directory with all that it contains, and syncs the change to disk.

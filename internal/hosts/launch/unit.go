@@ -60,7 +60,7 @@ func OfUnit(ctx context.Context, manager systemctl.Client, unit string, nameDir 
 	}
 
 	if p.Get("DynamicUser") != "yes" {
-		o.Owner = manager.OwnerOf(ctx, p.Get("User"), p.Get("Group"))
+		o.Owner = systemctl.OwnerOf(p.Get("User"), p.Get("Group"))
 	}
 	if p.Get("RootDirectory") == "" && p.Get("RootImage") == "" {
 		loadedUnit{unit, p, manager, nameDir}.addExecStart(ctx, &o)

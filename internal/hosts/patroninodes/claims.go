@@ -5,16 +5,15 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"os/user"
 	"path"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/internal/hosts/systemctl"
+	"github.com/requorum/requorum/internal/sys/users"
 )
 
 // Find returns the nodes that run, and those that are configured in places. These are files or directories that only
@@ -104,7 +103,7 @@ func isPatroniUser(ctx context.Context, proc procs.Process) bool {
 	if proc.IsPrivileged() || proc.IsInContainerOfRoot() {
 		return true
 	}
-	if u, err := user.Lookup("postgres"); err == nil && u.Uid == strconv.Itoa(proc.UID) {
+	if u, err := users.Lookup("postgres"); err == nil && u.UID == proc.UID {
 		return true
 	}
 	unit := proc.Unit()
@@ -117,7 +116,7 @@ func isPatroniUser(ctx context.Context, proc procs.Process) bool {
 	if err != nil || !strings.Contains(unit+p.Get("ExecStart"), "patroni") {
 		return false
 	}
-	o := manager.OwnerOf(ctx, p.Get("User"), "")
+	o := systemctl.OwnerOf(p.Get("User"), "")
 	return o != nil && o.UID == proc.UID
 }
 

@@ -1,42 +1,35 @@
 package systemctl
 
 import (
-	"context"
 	"strconv"
-	"strings"
 
 	"github.com/requorum/requorum/internal/hosts/procs"
+	"github.com/requorum/requorum/internal/sys/users"
 )
 
-// OwnerOf returns the user that a unit runs as, or nil if it is unknown. It asks the system, which may know users that
-// are not in /etc/passwd.
-func (c Client) OwnerOf(ctx context.Context, user, group string) *procs.Owner {
-	var o procs.Owner
-	var ok bool
+// OwnerOf returns the owner that User= and Group= of a unit name, or nil if it is unknown. A number needs no entry.
+func OwnerOf(user, group string) *procs.Owner {
+	var owner procs.Owner
 	if user != "" && user != "root" {
-		if o.UID, ok = c.lookup(ctx, "passwd", user, 2); !ok {
+		found, err := users.Lookup(user)
+		if err != nil && group != "" {
+			found.UID, err = strconv.Atoi(user)
+		}
+		if err != nil {
 			return nil
 		}
-		if o.GID, ok = c.lookup(ctx, "passwd", user, 3); !ok && group == "" {
-			return nil
-		}
+		owner = procs.Owner{UID: found.UID, GID: found.GID}
 	}
-	if group != "" {
-		if o.GID, ok = c.lookup(ctx, "group", group, 2); !ok {
-			return nil
-		}
+	if group == "" {
+		return &owner
 	}
-	return &o
-}
 
-// lookup returns a number in the entry of a user or a group. A number without an entry is returned as it is.
-func (c Client) lookup(ctx context.Context, database, name string, field int) (int, bool) {
-	if out, err := c.runProgram(ctx, "getent", database, name); err == nil {
-		if fields := strings.Split(strings.TrimSpace(out), ":"); len(fields) > field {
-			n, err := strconv.Atoi(fields[field])
-			return n, err == nil
-		}
+	gid, err := users.LookupGroup(group)
+	if err != nil {
+		gid, err = strconv.Atoi(group)
 	}
-	n, err := strconv.Atoi(name)
-	return n, err == nil && field == 2
+	if err != nil {
+		return nil
+	}
+	return &procs.Owner{UID: owner.UID, GID: gid}
 }

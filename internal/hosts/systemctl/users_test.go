@@ -31,7 +31,7 @@ func TestUnitOwner(t *testing.T) {
 		{"nobody-knows", "", nil},
 		{"etcd", "nobody-knows", nil},
 	} {
-		if got := (Client{}).OwnerOf(t.Context(), c.user, c.group); !reflect.DeepEqual(got, c.want) {
+		if got := OwnerOf(c.user, c.group); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("User=%s Group=%s: %+v, want %+v", c.user, c.group, got, c.want)
 		}
 	}

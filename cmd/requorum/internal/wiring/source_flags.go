@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/url"
 	"os"
-	"os/user"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/sys/users"
 )
 
 // SourceFlags describe a cluster and its stores without a configuration file.
@@ -242,9 +242,9 @@ func Hostname() string {
 
 // Username returns the name of the current user, or else the uid.
 func Username() string {
-	u, err := user.Current()
+	u, err := users.Current()
 	if err != nil { // a container's user needs no name
 		return fmt.Sprintf("uid %d", os.Getuid())
 	}
-	return u.Username
+	return u.Name
 }
