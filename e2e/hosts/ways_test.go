@@ -93,6 +93,7 @@ func TestStrangeHosts(t *testing.T) {
 		for _, test := range []struct{ one, two, want string }{
 			{h1.ssh("lost"), h3.ssh("root"), "none of /var/tmp, /tmp and the home directory of user lost may hold a " +
 				"program of"},
+			{h1.ssh("lost"), h3.ssh("root"), "install the package of requorum"},
 			{h1.ssh("op"), h3.ssh("guest"), "user guest may not become root by sudo without a password and a " +
 				"terminal (sudo: a password is required)"},
 			{h1.ssh("op"), h3.ssh("op"), `and another one, "Defaults:op !requiretty"`},

@@ -12,6 +12,7 @@ import (
 	gossh "golang.org/x/crypto/ssh"
 
 	"github.com/requorum/requorum/internal/hosts/hostrpc"
+	"github.com/requorum/requorum/internal/sys/silence"
 )
 
 const (
@@ -41,36 +42,74 @@ func (e *LostError) As(target any) bool {
 	return ok
 }
 
-// connect logs in to a machine, through its jump hosts if it has some. A connection whose other end does not answer is
-// closed after keepAliveInterval and keepAliveTimeout.
-func connect(ctx context.Context, s settings) (*chain, error) {
-	c := &chain{}
-	for i, hop := range append(slices.Clone(s.jumps), s) {
-		err := c.extend(ctx, hop)
-		if err == nil {
-			continue
-		}
-		c.close()
-		wasLost := hostrpc.IsLost(err)
-		err = hop.config.mention(hostrpc.StripLost(err))
-		if i < len(s.jumps) {
-			err = fmt.Errorf("jump host %s: %w", hop.name, err)
-		}
-		if wasLost {
-			err = &LostError{Host: s.name, Err: err}
-		}
+// connectAs logs in to a machine, through its jump hosts if it has some. A connection whose other end does not answer
+// is closed after keepAliveInterval and keepAliveTimeout.
+func (cn *connector) connectAs(ctx context.Context, s settings) (*chain, error) {
+	c, err := cn.connectJumps(ctx, s)
+	if err != nil {
 		return nil, err
 	}
+
+	err = c.extend(ctx, s)
+	if err == nil {
+		return c, nil
+	}
+	if len(s.jumps) > 0 && hostrpc.IsLost(err) {
+		cn.idle.keep(s, c)
+	} else {
+		c.close()
+	}
+	return nil, s.wrapFailure(s.config.mention(hostrpc.StripLost(err)), err)
+}
+
+// connectJumps returns the logins on the jump hosts of a machine. The chain is empty without jump hosts.
+func (cn *connector) connectJumps(ctx context.Context, s settings) (*chain, error) {
+	if kept := cn.idle.take(s); kept != nil {
+		if !kept.hasEnded() {
+			return kept, nil
+		}
+		kept.close()
+	}
+
+	c := &chain{}
+	for _, hop := range s.jumps {
+		if err := c.extend(ctx, hop); err != nil {
+			c.close()
+			return nil, s.wrapFailure(fmt.Errorf("jump host %s: %w", hop.name, hop.config.mention(hostrpc.StripLost(err))),
+				err)
+		}
+	}
 	return c, nil
+}
+
+// wrapFailure returns the described error of a login. It is a [LostError] if its cause is.
+func (s settings) wrapFailure(described, cause error) error {
+	if !hostrpc.IsLost(cause) {
+		return described
+	}
+	if s.indirect() {
+		described = silence.Costly(described)
+	}
+	return &LostError{Host: s.name, Err: described}
 }
 
 // A chain is a login on a machine and on the jump hosts before it.
 type chain struct {
 	clients []*gossh.Client // the last one is on the machine itself
 	last    settings        // of the last client
+	ended   chan struct{}   // closed when the connection of the last client has ended
 }
 
 func (c *chain) client() *gossh.Client { return c.clients[len(c.clients)-1] }
+
+func (c *chain) hasEnded() bool {
+	select {
+	case <-c.ended:
+		return true
+	default:
+		return false
+	}
+}
 
 // close closes all connections. The nearest one is first, because closing one behind a dead connection would block.
 func (c *chain) close() {
@@ -83,10 +122,27 @@ func (c *chain) close() {
 func (c *chain) extend(ctx context.Context, s settings) error {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	known, err := readHostKeys(s)
+	before, err := readHostKeys(ctx, s, nil)
 	if err != nil {
 		return err
 	}
+
+	err = c.logIn(ctx, s, before.algorithms())
+	wrong, isWrongKey := errors.AsType[*HostKeyError](err)
+	if !isWrongKey || wrong.Revoked || s.proxyCommand == "" {
+		return err
+	}
+
+	// A ProxyCommand can record the machine's key while it connects, but of another type than was asked for.
+	after, readErr := readHostKeys(ctx, s, nil)
+	if readErr != nil || slices.Equal(after.algorithms(), before.algorithms()) {
+		return err
+	}
+	return c.logIn(ctx, s, after.algorithms())
+}
+
+// logIn makes one attempt for [chain.extend]. It asks the machine for a host key of the first algorithm that it has.
+func (c *chain) logIn(ctx context.Context, s settings, algorithms []string) error {
 	keys := &keyring{settings: s}
 	defer keys.close()
 	signers, err := keys.signers(ctx)
@@ -101,7 +157,7 @@ func (c *chain) extend(ctx context.Context, s settings) error {
 	watched := &watchedConn{Conn: conn}
 	nc, channels, requests, err := gossh.NewClientConn(watched, s.knownAs, &gossh.ClientConfig{
 		User: s.user, Auth: []gossh.AuthMethod{gossh.PublicKeys(signers...)},
-		HostKeyCallback: known.verify, HostKeyAlgorithms: known.algorithms(), ClientVersion: "SSH-2.0-requorum"})
+		HostKeyCallback: newVerifier(ctx, s), HostKeyAlgorithms: algorithms, ClientVersion: "SSH-2.0-requorum"})
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
@@ -114,7 +170,12 @@ func (c *chain) extend(ctx context.Context, s settings) error {
 		return err
 	}
 	client := gossh.NewClient(nc, channels, requests)
-	c.clients, c.last = append(c.clients, client), s
+	ended := make(chan struct{})
+	c.clients, c.last, c.ended = append(c.clients, client), s, ended
+	go func() {
+		_ = client.Wait() // the users of the connection get the reason
+		close(ended)
+	}()
 	go keepAlive(client, watched)
 	return nil
 }
@@ -173,7 +234,7 @@ func (k *keyring) explain(ctx context.Context, err error) error {
 		return keyError{fmt.Errorf("user %s is not let in to %s with any key on this machine%s: add the public "+
 			"key to that user's authorized_keys, or name the right key (ssh.identity_files, IdentityFile)", k.user,
 			k.addr, notes)}
-	case errors.Is(err, errCertificate), strings.Contains(err.Error(), "no common algorithm"):
+	case errors.Is(err, errCertificate), errors.Is(err, errUnreadKeys), strings.Contains(err.Error(), "no common algorithm"):
 		return fmt.Errorf("log in to %s: %w", k.addr, err)
 	}
 	return &LostError{Host: k.name, Err: fmt.Errorf("log in to %s: %w", k.addr, err)}

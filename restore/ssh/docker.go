@@ -25,7 +25,7 @@ func (t *Tunnel) dialContainer(ctx context.Context, name, addr, url string) (net
 	}
 	defer l.leave(c)
 	program := []string{"docker"}
-	if s.user != "root" && !t.options.NoSudo {
+	if c.last.user != "root" && !t.options.NoSudo {
 		program = []string{"sudo", "-n", "--", "docker"}
 	}
 	engine := docker.New(func(ctx context.Context, args ...string) ([]byte, error) {

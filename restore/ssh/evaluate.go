@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/requorum/requorum/internal/hosts/hostrpc"
@@ -109,10 +108,7 @@ func (q hostQuery) evaluate(ctx context.Context) (*evaluated, error) {
 	}
 	limited, cancel := context.WithTimeout(ctx, evaluateWithin)
 	defer cancel()
-	cmd := exec.CommandContext(limited, program, append(args, "--", q.host)...)
-	q.local.prepare(cmd) // in a group, to end what "Match exec" started, too
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	cmd.WaitDelay = time.Second
+	cmd := q.local.command(limited, program, append(args, "--", q.host)...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

@@ -29,6 +29,7 @@ type Options struct {
 	IdentityFiles []string // private keys, instead of those in the configuration
 	KnownHosts    []string // known_hosts files, instead of those in the configuration
 	LocalUser     string   // root uses this user's SSH configuration, keys and known hosts instead of its own
+	Caller        string   // runs the command, with sudo or without; their own login is tried if the configured one fails
 	NoSudo        bool     // run the program as the login user; otherwise it runs as root
 	Binaries      []string // requorum executables for other platforms
 	KeepProgram   bool     // the copy of the program stays on a machine, for later connections
@@ -51,6 +52,7 @@ type Hosts struct {
 	programs []*program
 	pool     *hostrpc.Pool
 	silent   silence.Memory
+	logins   connector
 
 	mu   sync.Mutex
 	open map[string]*Host
@@ -82,7 +84,8 @@ func New(o Options) (*Hosts, error) {
 	}
 	pool := &hostrpc.Pool{Version: o.Version, Setting: "ssh.binaries", SpoolDir: o.SpoolDir, Dead: o.Dead,
 		Progress: o.Progress, Log: o.Log, Lost: func(e *hostrpc.LostError) error { return (*LostError)(e) }}
-	return &Hosts{opt: o.withCache(), programs: programs, pool: pool, open: map[string]*Host{}}, nil
+	o = o.withCache()
+	return &Hosts{opt: o, programs: programs, pool: pool, logins: connector{options: o}, open: map[string]*Host{}}, nil
 }
 
 // Host returns the machine at ssh://[user@]host[:port]. Members on one machine share it. A mistake in the URL or in
@@ -122,6 +125,7 @@ func (hs *Hosts) Close() error {
 	}
 	closing.Wait()
 	hs.silent.Close()
+	hs.logins.idle.close()
 	return hs.pool.Close()
 }
 

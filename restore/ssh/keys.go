@@ -15,9 +15,12 @@ import (
 	gossh "golang.org/x/crypto/ssh"
 	sshagent "golang.org/x/crypto/ssh/agent"
 
+	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/shell"
 )
+
+var errNoKey = errors.New("there is no key to log in with")
 
 // A keyring collects the keys to log in with.
 type keyring struct {
@@ -72,7 +75,7 @@ func (k *keyring) signers(ctx context.Context) ([]gossh.Signer, error) {
 		}
 	}
 	if len(signers) == 0 {
-		return nil, keyError{fmt.Errorf("there is no key to log in with: %s", strings.Join(k.notes, "; "))}
+		return nil, keyError{fmt.Errorf("%w: %s", errNoKey, strings.Join(k.notes, "; "))}
 	}
 	k.tried = len(signers)
 	return signers, nil
@@ -206,12 +209,8 @@ func readCertificate(path string) (*gossh.Certificate, error) {
 
 // agentKeys returns the keys of the SSH agent.
 func (k *keyring) agentKeys(ctx context.Context) []gossh.Signer {
-	sudoUser := shell.SudoUser()
-	if sudoUser != "" && k.local.Name == "" {
-		k.note("with sudo, the keys of %s are used only if ssh.local_user names that user", sudoUser)
-	}
-	if k.agent == "" && sudoUser != "" {
-		k.note("sudo drops an SSH agent: sudo --preserve-env=SSH_AUTH_SOCK keeps it")
+	if k.agent == "" && shell.SudoUser() != "" {
+		k.note("%s", adviseAgentWithSudo(procs.ReadSudoCall()))
 		return nil
 	}
 	if k.agent == "" {
@@ -231,4 +230,21 @@ func (k *keyring) agentKeys(ctx context.Context) []gossh.Signer {
 		k.note("the SSH agent at %s holds no key", k.agent)
 	}
 	return signers
+}
+
+// adviseAgentWithSudo returns how the SSH agent of a person reaches this process, given how sudo was called.
+func adviseAgentWithSudo(argv, env []string) string {
+	const keep, forward = "sudo --preserve-env=SSH_AUTH_SOCK", "your session has no SSH agent: log in here with ssh -A"
+	hasAgent := slices.ContainsFunc(env, func(v string) bool { return strings.HasPrefix(v, "SSH_AUTH_SOCK=") })
+	isKept := slices.ContainsFunc(argv, func(arg string) bool {
+		return arg == "-E" || arg == "--preserve-env" || strings.Contains(arg, "SSH_AUTH_SOCK")
+	})
+
+	switch {
+	case isKept:
+		return forward
+	case hasAgent, len(env) == 0:
+		return "sudo drops an SSH agent: " + keep + " keeps it"
+	}
+	return forward + ", and keep the agent with " + keep
 }

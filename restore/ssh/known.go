@@ -3,6 +3,7 @@ package ssh
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/hmac"
 	"crypto/sha1"
 	"encoding/base64"
@@ -85,48 +86,82 @@ func (k knownKey) String() string {
 	return fmt.Sprintf("%s %s (%s)", k.Type(), gossh.FingerprintSHA256(k.PublicKey), k.line)
 }
 
-// readHostKeys reads the known_hosts files of a machine. Lines that cannot be parsed are skipped, as by ssh(1).
-func readHostKeys(s settings) (*hostKeys, error) {
+// errUnreadKeys reports that a source of known host keys has failed.
+var errUnreadKeys = errors.New("read known_hosts")
+
+// newVerifier returns the check of a machine's host key for one connection. It reads the known keys when the machine
+// shows its key, because a ProxyCommand such as FreeIPA's writes them while it connects.
+func newVerifier(ctx context.Context, s settings) gossh.HostKeyCallback {
+	var known *hostKeys // also for later key exchanges, when ctx has ended
+	return func(_ string, remote net.Addr, key gossh.PublicKey) (err error) {
+		if known == nil {
+			known, err = readHostKeys(ctx, s, key)
+		}
+		if err != nil {
+			return err
+		}
+		return known.verify(remote, key)
+	}
+}
+
+// readHostKeys reads what is on record about a machine: in its known_hosts files, and by its KnownHostsCommand. offered
+// is the key that the machine has shown, or nil before it has.
+func readHostKeys(ctx context.Context, s settings, offered gossh.PublicKey) (*hostKeys, error) {
 	h := &hostKeys{host: s.knownAs}
-	name, _, _ := net.SplitHostPort(h.host) // it was joined
-	portless := net.JoinHostPort(name, "22")
 	for _, file := range s.knownHosts {
-		b, err := disk.ReadFile(file)
+		text, err := disk.ReadFile(file)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err != nil {
-			return nil, fmt.Errorf("read known_hosts: %w", err)
+			return nil, fmt.Errorf("%w: %w", errUnreadKeys, err)
 		}
-		h.files = append(h.files, file)
-		n := 0
-		for line := range strings.Lines(string(b)) {
-			n++
-			marker, patterns, key, _, _, err := gossh.ParseKnownHosts([]byte(line))
-			if err != nil {
-				if fields := strings.Fields(line); len(fields) > 0 &&
-					matchesHost(strings.Split(fields[0], ","), h.host) {
-					h.unreadable = append(h.unreadable, fmt.Sprintf("%s:%d", file, n))
-				}
-				continue
-			}
-			known := knownKey{key, fmt.Sprintf("%s:%d", file, n)}
-			switch {
-			case marker == "revoked":
-				h.revoked = append(h.revoked, known)
-			case marker == "cert-authority" && (matchesHost(patterns, h.host) || matchesHost(patterns, portless)):
-				h.authorities = append(h.authorities, known)
-			case marker == "" && matchesHost(patterns, h.host):
-				h.keys = append(h.keys, known)
-			case marker == "" && matchesHost(patterns, portless):
-				h.portless = append(h.portless, known)
-			}
-		}
+		h.add(file, string(text))
 	}
+
+	if len(s.keyCommand) > 0 {
+		text, err := runKeyCommand(ctx, s, offered)
+		if err != nil {
+			return nil, err
+		}
+		h.add("the output of "+s.keyCommand[0], text)
+	}
+
 	if len(h.keys) > 0 {
 		h.portless = nil
 	}
 	return h, nil
+}
+
+// add adds the lines of a known_hosts file. Lines that cannot be parsed are skipped, as by ssh(1).
+func (h *hostKeys) add(file, text string) {
+	name, _, _ := net.SplitHostPort(h.host) // it was joined
+	portless := net.JoinHostPort(name, "22")
+	h.files = append(h.files, file)
+
+	n := 0
+	for line := range strings.Lines(text) {
+		n++
+		marker, patterns, key, _, _, err := gossh.ParseKnownHosts([]byte(line))
+		if err != nil {
+			if fields := strings.Fields(line); len(fields) > 0 && matchesHost(strings.Split(fields[0], ","), h.host) {
+				h.unreadable = append(h.unreadable, fmt.Sprintf("%s:%d", file, n))
+			}
+			continue
+		}
+
+		known := knownKey{key, fmt.Sprintf("%s:%d", file, n)}
+		switch {
+		case marker == "revoked":
+			h.revoked = append(h.revoked, known)
+		case marker == "cert-authority" && (matchesHost(patterns, h.host) || matchesHost(patterns, portless)):
+			h.authorities = append(h.authorities, known)
+		case marker == "" && matchesHost(patterns, h.host):
+			h.keys = append(h.keys, known)
+		case marker == "" && matchesHost(patterns, portless):
+			h.portless = append(h.portless, known)
+		}
+	}
 }
 
 // matchesHost reports whether the first field of a line in known_hosts applies to host:port. A pattern with an
@@ -193,9 +228,9 @@ func matchesPattern(pattern, name string) bool {
 // errCertificate reports an invalid certificate of a known authority.
 var errCertificate = errors.New("a host certificate is not valid")
 
-// verify is a [gossh.HostKeyCallback]. It looks the machine up by the name in its settings, whatever name was dialed.
+// verify returns an error unless a key is that of the machine.
 // If a certificate is invalid or not of a known authority, the key in it must be known, as for ssh(1).
-func (h *hostKeys) verify(_ string, remote net.Addr, key gossh.PublicKey) error {
+func (h *hostKeys) verify(remote net.Addr, key gossh.PublicKey) error {
 	cert, certified := key.(*gossh.Certificate)
 	if certified && find(h.authorities, cert.SignatureKey) == nil {
 		key, certified = cert.Key, false

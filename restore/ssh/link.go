@@ -18,7 +18,6 @@ import (
 type link struct {
 	chain        *chain
 	installation installation
-	closed       chan struct{}
 }
 
 // establish connects and installs the program. If another coordinator's keeper removes the program at the same time,
@@ -31,12 +30,8 @@ func (h *Host) establish(ctx context.Context) (*hostrpc.Link, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &link{chain: c, closed: make(chan struct{})}
+	l := &link{chain: c}
 	agents := h.agents.NewLink(l)
-	go func() {
-		_ = c.client().Wait() // the users of the connection get the reason
-		close(l.closed)
-	}()
 	const attempts = 3
 	for i := 1; ; i++ {
 		if err = h.prepare(ctx, l, agents); err == nil {
@@ -102,7 +97,7 @@ func (l *link) Start(command string, stderr io.Writer) (p hostrpc.Process, _ err
 }
 
 // Done implements [hostrpc.Transport].
-func (l *link) Done() <-chan struct{} { return l.closed }
+func (l *link) Done() <-chan struct{} { return l.chain.ended }
 
 // Close implements [hostrpc.Transport].
 func (l *link) Close() { l.chain.close() }

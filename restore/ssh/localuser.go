@@ -2,11 +2,12 @@ package ssh
 
 import (
 	"cmp"
-	"fmt"
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"github.com/requorum/requorum/internal/sys/users"
 )
@@ -15,16 +16,14 @@ import (
 // user of this process.
 type localUser struct{ users.User }
 
-// localUser returns the user that the options name. Only root can act as another user.
-func (o Options) localUser() (localUser, error) {
-	if o.LocalUser == "" || os.Geteuid() != 0 {
+// lookUpLocalUser returns the user with a name. Only root can act as another user: for all others, and for an empty
+// name, it is the user of this process.
+func lookUpLocalUser(name string) (localUser, error) {
+	if name == "" || os.Geteuid() != 0 {
 		return localUser{}, nil
 	}
-	u, err := users.Lookup(o.LocalUser)
-	if err != nil {
-		return localUser{}, fmt.Errorf("ssh.local_user: %w: name a user of this machine, or remove the key", err)
-	}
-	return localUser{u}, nil
+	u, err := users.Lookup(name)
+	return localUser{u}, err
 }
 
 func (u localUser) login() string { return cmp.Or(u.Name, currentUser()) }
@@ -52,6 +51,15 @@ func (u localUser) prepare(cmd *exec.Cmd) {
 	cmd.Dir = "/"
 	cmd.Env = []string{"HOME=" + u.Home, "USER=" + u.Name, "SHELL=/bin/sh", "PATH=" + os.Getenv("PATH"),
 		"SSH_AUTH_SOCK=" + os.Getenv("SSH_AUTH_SOCK")}
+}
+
+// command returns a command that runs as the user. When ctx ends, it is killed with the processes that it started.
+func (u localUser) command(ctx context.Context, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, program, args...)
+	u.prepare(cmd)
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	cmd.WaitDelay = time.Second
+	return cmd
 }
 
 // homeDir returns the home directory of the user of this process. The environment of a service may not name it.

@@ -87,7 +87,7 @@ func TestAlgorithms(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l, err := readHostKeys(s)
+		l, err := readHostKeys(t.Context(), s, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -93,7 +93,7 @@ func (h *Host) probe(ctx context.Context, client *gossh.Client, p *program) (mac
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, probeTimeout,
 		fmt.Errorf("the login shell of user %s has not done what "+
-			"it was asked within %s: look at what its start-up files do", h.settings.user, probeTimeout))
+			"it was asked within %s: look at what its start-up files do", client.User(), probeTimeout))
 	defer cancel()
 	script := strings.NewReplacer("NAME", p.copyName(), "SUDO", sudo, "SUM", p.sum,
 		"SIZE", strconv.FormatInt(p.size, 10), "NEED", strconv.FormatInt(p.size>>10+1, 10)).Replace(probeScript)
@@ -124,13 +124,14 @@ func (h *Host) probe(ctx context.Context, client *gossh.Client, p *program) (mac
 	case sudo == "yes" && m.uid != "0" && m.sudo != "ok":
 		return m, hostrpc.NamedErrorf("host %s: user %s may not become root by sudo without a password and a terminal "+
 			"(%s): log in as root, or allow it there with a line such as %q in /etc/sudoers.d%s, or, if etcd belongs "+
-			"to that user, set ssh.sudo to false", h.url, h.settings.user, m.sudo,
-			h.settings.user+" ALL=(root) NOPASSWD: ALL",
-			sudoersTTYLine(m.sudo, h.settings.user))
+			"to that user, set ssh.sudo to false", h.url, client.User(), m.sudo,
+			client.User()+" ALL=(root) NOPASSWD: ALL",
+			sudoersTTYLine(m.sudo, client.User()))
 	case m.dir == "" && m.program == "":
 		return m, hostrpc.NamedErrorf("host %s: none of /var/tmp, /tmp and the home directory of user %s may hold a "+
-			"program of %d MB: each is missing, full, mounted noexec, or has a requorum-%s of somebody else",
-			h.url, h.settings.user, p.size/1e6+1, m.uid)
+			"program of %d MB: each is missing, full, mounted noexec, or has a requorum-%s of somebody else; "+
+			"install the package of requorum %s there, so that no copy is needed",
+			h.url, client.User(), p.size/1e6+1, m.uid, h.hosts.opt.Version)
 	}
 	return m, nil
 }

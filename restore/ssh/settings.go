@@ -12,44 +12,66 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/requorum/requorum/internal/sys/shell"
 )
 
 // settings contains what is needed to log in to one machine.
 type settings struct {
-	name             string        // as in the URL or in ProxyJump
-	addr             string        // host:port to connect to
-	user             string        // to log in as
-	local            localUser     // whose files are used
-	identityFiles    []string      // private keys; empty: the default files
-	certificateFiles []string      // beside those that belong to identityFiles by their names
-	identitiesOnly   bool          // an agent's keys are used only if they belong to identityFiles
-	agent            string        // socket of the SSH agent; empty: no agent
-	knownHosts       []string      // files
-	knownAs          string        // host:port to look up in knownHosts
-	timeout          time.Duration // for connecting and logging in
-	jumps            []settings    // machines to go through, in this order
-	proxyCommand     string        // a shell command whose input and output are the connection; empty: connect to addr
-	config           *evaluated    // for the error of a failed login
+	url              string              // empty for a jump host
+	isCallers        bool                // the login is that of Options.Caller, in place of the configured one
+	name             string              // as in the URL or in ProxyJump
+	addr             string              // host:port to connect to
+	user             string              // to log in as
+	local            localUser           // whose files are used
+	identityFiles    []string            // private keys; empty: the default files
+	certificateFiles []string            // beside those that belong to identityFiles by their names
+	identitiesOnly   bool                // an agent's keys are used only if they belong to identityFiles
+	agent            string              // socket of the SSH agent; empty: no agent
+	knownHosts       []string            // files
+	keyCommand       []string            // KnownHostsCommand, with the tokens that depend on the key; empty: there is none
+	expand           func(string) string // replaces the tokens that depend on the host
+	knownAs          string              // host:port to look up in knownHosts
+	timeout          time.Duration       // for connecting and logging in
+	jumps            []settings          // machines to go through, in this order
+	proxyCommand     string              // a shell command whose input and output are the connection; empty: connect to addr
+	config           *evaluated          // for the error of a failed login
 }
 
 // maxJumps limits chains of ProxyJump, which may be circles.
 const maxJumps = 8
 
-// settings returns the settings for an ssh:// URL. User and port of the URL take precedence over o, and o over SSH's
-// configuration.
+// settings returns the settings for an ssh:// URL. If these cannot be evaluated, as when ssh.local_user has left the
+// company, it returns those of the caller.
 func (o Options) settings(ctx context.Context, raw string) (settings, error) {
 	u, err := url.Parse(raw)
 	if err != nil || u.Scheme != "ssh" || u.Hostname() == "" {
 		return settings{}, fmt.Errorf("host %q is not of the form ssh://user@host:port", raw)
 	}
-	local, err := o.localUser()
-	if err != nil {
-		return settings{}, err
+
+	s, err := o.configuredLogin(ctx, u)
+	if err == nil {
+		s.url = raw
+		return s, nil
 	}
+	if own := o.callerLogins(ctx, raw); len(own) > 0 {
+		return own[0], nil
+	}
+	return settings{}, err
+}
+
+// configuredLogin returns the settings for a URL. Its user and port take precedence over o, and o over SSH's
+// configuration.
+func (o Options) configuredLogin(ctx context.Context, u *url.URL) (settings, error) {
+	local, err := lookUpLocalUser(o.LocalUser)
+	if err != nil {
+		return settings{}, fmt.Errorf("ssh.local_user: %w: name a user of this machine, or remove the key", err)
+	}
+
 	s, err := o.resolve(ctx, hostQuery{local: local, config: o.Config, host: u.Hostname(), user: u.User.Username(),
 		port: u.Port()}, 0)
 	if err != nil {
-		return settings{}, fmt.Errorf("host %s: %w", raw, err)
+		return settings{}, fmt.Errorf("host %s: %w", u, err)
 	}
 	return s, nil
 }
@@ -82,7 +104,8 @@ func (o Options) resolve(ctx context.Context, q hostQuery, depth int) (settings,
 	if seconds, err := strconv.Atoi(config.value("connecttimeout")); err == nil && seconds > 0 {
 		s.timeout = time.Duration(seconds) * time.Second
 	}
-	o.files(&s, config, s.expander(host, port, cmp.Or(alias, q.host)))
+	s.expand = s.expander(host, port, cmp.Or(alias, q.host))
+	o.files(&s, config, s.expand)
 
 	if command := config.value("proxycommand"); command != "" {
 		if s.proxyCommand, err = s.expandProxy(command, host, port); err != nil {
@@ -131,6 +154,8 @@ func (o Options) files(s *settings, config *evaluated, expand func(string) strin
 	}
 	if len(o.KnownHosts) > 0 {
 		s.knownHosts = o.KnownHosts
+	} else {
+		s.keyCommand, _ = shell.SplitWords(config.value("knownhostscommand"))
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 func (h *Host) login(ctx context.Context) (c *chain, err error) {
 	err = h.hosts.silent.Try(ctx, h.url, func(ctx context.Context) (err error) {
 		begun := time.Now()
-		c, err = connect(ctx, h.settings)
+		c, err = h.hosts.logins.connect(ctx, h.settings)
 		if hostrpc.IsLost(err) && ctx.Err() == nil && silence.Is(err, time.Since(begun)) {
 			h.hosts.silent.Add(h.url, err, h.isStillSilent)
 		}
@@ -23,7 +23,7 @@ func (h *Host) login(ctx context.Context) (c *chain, err error) {
 }
 
 func (h *Host) isStillSilent(ctx context.Context) bool {
-	c, err := connect(ctx, h.settings)
+	c, err := h.hosts.logins.connect(ctx, h.settings)
 	if err == nil {
 		c.close()
 	}

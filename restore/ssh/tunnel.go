@@ -19,8 +19,9 @@ import (
 // machine that is itself behind jump hosts or a ProxyCommand. It copies no program there, and runs only docker, to find
 // a container. It is safe for concurrent use.
 type Tunnel struct {
-	options Options
-	silent  silence.Memory
+	options   Options
+	connector connector
+	silent    silence.Memory
 
 	mu       sync.Mutex
 	logins   map[string]*login // by URL of the machine
@@ -29,11 +30,13 @@ type Tunnel struct {
 
 // NewTunnel returns a Tunnel without any connection.
 func NewTunnel(o Options) *Tunnel {
-	return &Tunnel{options: o.withCache(), logins: map[string]*login{}}
+	o = o.withCache()
+	return &Tunnel{options: o, connector: connector{options: o}, logins: map[string]*login{}}
 }
 
 // A login is shared by the connections through one machine.
 type login struct {
+	connector  *connector
 	connecting chan struct{} // held while connecting
 
 	mu    sync.Mutex
@@ -104,6 +107,7 @@ func (t *Tunnel) dial(ctx context.Context, addr string, urls []string, helps fun
 func (t *Tunnel) Close() {
 	t.silent.Close()
 	t.attempts.Wait()
+	t.connector.idle.close()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, l := range t.logins {
@@ -190,7 +194,7 @@ func (t *Tunnel) login(url string) *login {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.logins[url] == nil {
-		t.logins[url] = &login{connecting: make(chan struct{}, 1)}
+		t.logins[url] = &login{connector: &t.connector, connecting: make(chan struct{}, 1)}
 	}
 	return t.logins[url]
 }
@@ -242,7 +246,7 @@ func (l *login) enter(ctx context.Context, s settings) (c *chain, fresh bool, er
 		return l.chain, false, nil
 	}
 	l.mu.Unlock()
-	if c, err = connect(ctx, s); err != nil {
+	if c, err = l.connector.connect(ctx, s); err != nil {
 		return nil, true, err
 	}
 	l.mu.Lock()

@@ -13,7 +13,7 @@ import (
 // are needed for.
 var unsupported = map[purpose][]string{
 	toConnect: {"addressfamily", "bindaddress", "bindinterface", "controlpath", "proxyusefdpass"},
-	toTrust:   {"controlpath", "gssapikeyexchange", "knownhostscommand", "stricthostkeychecking", "verifyhostkeydns"},
+	toTrust:   {"controlpath", "gssapikeyexchange", "stricthostkeychecking", "verifyhostkeydns"},
 	toIdentify: {"controlpath", "gssapiauthentication", "hostbasedauthentication", "pkcs11provider",
 		"securitykeyprovider"},
 }

@@ -37,7 +37,7 @@ func TestUnsupported(t *testing.T) {
 		}
 	}
 	check("a host that does not answer", "127.0.0.1:1", "bindinterface eth7")
-	check("an unknown host key", s.addr, "knownhostscommand /bin/true %h", "stricthostkeychecking accept-new")
+	check("an unknown host key", s.addr, "stricthostkeychecking accept-new")
 	c.writeKnownHosts(s)
 	check("no right key", s.addr, "gssapiauthentication yes", "pkcs11provider /lib/token.so")
 	t.Setenv("KRB5_CONFIG", "/nonexistent")

@@ -37,6 +37,8 @@ func Age(int) time.Duration { return 0 }
 
 func ParentOf(int) int { return 0 }
 
+func ReadSudoCall() (argv, env []string) { return nil, nil }
+
 func IsSuspended(int) bool { return false }
 
 // IsAlive reports whether a process exists. A process that has ended and waits for its parent does not count.

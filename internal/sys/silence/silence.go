@@ -3,6 +3,7 @@ package silence
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -14,7 +15,17 @@ const (
 	forgetAfter = time.Minute
 	// retryPause is the time between two attempts.
 	retryPause = 250 * time.Millisecond
+	// maxCostlyPause limits the time between two attempts that are [Costly].
+	maxCostlyPause = 8 * time.Second
 )
+
+// Costly marks the error of an attempt that others notice, such as a login on a jump host. The pauses between further
+// attempts then double.
+func Costly(err error) error { return costlyError{err} }
+
+type costlyError struct{ error }
+
+func (e costlyError) Unwrap() error { return e.error }
 
 // A Memory has the addresses that are silent now. It keeps trying them, so an entry ends as soon as its address
 // answers. The zero value is empty. It is safe for concurrent use.
@@ -101,9 +112,12 @@ func (m *Memory) Add(address string, err error, isSilent func(context.Context) b
 	m.watchers.Go(func() {
 		defer m.remove(address)
 		defer stop()
-		for m.isWanted(e) && isSilent(ctx) {
-			if clock.Sleep(ctx, retryPause) != nil {
+		for pause := retryPause; m.isWanted(e) && isSilent(ctx); {
+			if clock.Sleep(ctx, pause) != nil {
 				return
+			}
+			if errors.As(err, new(costlyError)) {
+				pause = min(2*pause, maxCostlyPause)
 			}
 		}
 	})

@@ -36,6 +36,22 @@ func TestMemory(t *testing.T) {
 	})
 }
 
+func TestCostlyAttemptsBecomeRare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m Memory
+		attempts := 0
+		m.Add("behind a jump host", Costly(os.ErrDeadlineExceeded), func(context.Context) bool {
+			attempts++
+			return true
+		})
+		time.Sleep(30 * time.Second)
+		m.Close()
+		if attempts != 8 {
+			t.Errorf("%d attempts in 30 s, want 8", attempts)
+		}
+	})
+}
+
 // The second caller begins later, and the third after the timeout.
 func TestCallersShareOneWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

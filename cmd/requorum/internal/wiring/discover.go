@@ -37,7 +37,11 @@ func (env *Env) InspectCluster(ctx context.Context, f config.Flags, search setup
 		},
 		Hosts: func(cfg *config.Config) (*ssh.Hosts, error) {
 			env.closeSSH()
-			err := env.PrepareHosts(cfg, env.Reporter)
+			o := env.sshOptions(cfg)
+			if o.LocalUser == "" {
+				o.Caller = "" // the search tries the logins itself, because it must record whose keys work
+			}
+			err := env.prepareHostsWith(cfg, o, env.Reporter)
 			return env.SSH, err
 		},
 	})

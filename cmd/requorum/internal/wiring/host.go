@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/hosts/statefulset"
 	"github.com/requorum/requorum/internal/recovery/restorefiles"
 	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/sys/shell"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
@@ -105,6 +106,10 @@ func (t *Target) connectApart() (open restorefiles.OpenHost, disconnect func() e
 
 // PrepareHosts prepares SSH for members on other machines. It opens no connection.
 func (env *Env) PrepareHosts(cfg *config.Config, reporter *progress.Reporter) error {
+	return env.prepareHostsWith(cfg, env.sshOptions(cfg), reporter)
+}
+
+func (env *Env) prepareHostsWith(cfg *config.Config, o ssh.Options, reporter *progress.Reporter) error {
 	if env.SSH != nil {
 		return nil
 	}
@@ -116,7 +121,6 @@ func (env *Env) PrepareHosts(cfg *config.Config, reporter *progress.Reporter) er
 	if err := cfg.Require("ssh"); err != nil {
 		return err
 	}
-	o := env.sshOptions(cfg)
 	env.transfers = new(transfers)
 	env.transfers.reporter.Store(reporter)
 	o.Progress = env.transfers
@@ -132,6 +136,7 @@ func (env *Env) sshOptions(cfg *config.Config) ssh.Options {
 	o := cfg.SSH.Options()
 	o.Version, o.SpoolDir, o.Dead, o.Log, o.Cache =
 		env.Build.Version, string(cfg.SpoolDir), local.Dead, env.Log(), &env.tunnels.sshConfig
+	o.Caller = cmp.Or(shell.SudoUser(), Username())
 	return o
 }
 

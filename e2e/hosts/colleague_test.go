@@ -1,0 +1,34 @@
+package hosts
+
+import (
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest/need"
+)
+
+// ann has run init on units in a slice of their own, and has left the company. bob repairs with his own login.
+func TestRepairByColleague(t *testing.T) {
+	need.Tier(t, need.Nightly)
+	t.Parallel()
+	s, hosts := newDebians(t, 3)
+	for _, h := range hosts {
+		h.file(t, "/etc/systemd/system/etcd.service.d/slice.conf", "[Service]\nSlice=db.slice\n", 0o644)
+		h.installUnit(t, hosts)
+	}
+	s.serves(t, s.client(t, s.hosts...))
+	s.addSudoLogin(t, hosts)
+	h := hosts[0]
+	installWithoutCloud(t, h)
+	h.typeIn(t, "runuser -u ann -- sudo requorum init dcs --unencrypted --store /srv/backups; cat "+packagedConfig,
+		"local_user: ann", "systemd: etcd")
+
+	for _, h := range hosts {
+		h.exec(t, "sh", "-ec", `useradd -p '*' -s /bin/sh bob; mv /home/ann /home/bob; chown -R bob: /home/bob
+sed -i s/ann/bob/ /etc/sudoers.d/ann`)
+		h.lose(t)
+	}
+	h.typeIn(t, "runuser -u bob -- sudo requorum repair dcs --yes", "as bob, with the keys of bob", "dcs is repaired")
+
+	h.exec(t, "userdel", "ann")
+	h.typeIn(t, "runuser -u bob -- sudo requorum config check", "as bob, with the keys of bob", "hosts     proven")
+}

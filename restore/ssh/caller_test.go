@@ -1,0 +1,112 @@
+package ssh
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
+)
+
+func TestChooseCallerUsers(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		options Options
+		inURL   string
+		want    []string
+	}{
+		{"a colleague's login", Options{Caller: "bob", LocalUser: "ann"}, "ann", []string{""}},
+		{"a shared account", Options{Caller: "bob", LocalUser: "ann"}, "ubuntu", []string{"ubuntu", ""}},
+		{"root's login", Options{Caller: "bob"}, "root", []string{"root", ""}},
+		{"etcd's own user", Options{Caller: "bob", LocalUser: "ann", NoSudo: true}, "ann", []string{"ann"}},
+		{"the caller's login", Options{Caller: "ann", LocalUser: "ann"}, "ubuntu", nil},
+		{"root with root's login", Options{Caller: "root"}, "admin", nil},
+		{"a key for all", Options{Caller: "bob", IdentityFiles: []string{"/key"}}, "root", nil},
+		{"no caller", Options{LocalUser: "ann"}, "ann", nil},
+	} {
+		if got := c.options.chooseCallerUsers(c.inURL); !slices.Equal(got, c.want) {
+			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+// Two administrators come from a directory. Only bob has a key on this machine.
+func TestLoginOfCaller(t *testing.T) {
+	need.Root(t)
+	bob, ann := newClient(t), t.TempDir()
+	s := startServer(t, bob.key.PublicKey())
+	bob.writeKnownHosts(s)
+	bin := t.TempDir()
+	etcdtest.WriteScript(t, filepath.Join(bin, "getent"), fmt.Sprintf(`#!/bin/sh
+case "$1 $2" in
+"passwd ann") echo ann:*:61001:61001::%s:/bin/sh ;;
+"passwd bob") echo bob:*:61002:61002::%s:/bin/sh ;;
+"passwd 0") echo root:x:0:0::/root:/bin/sh ;;
+*) exit 2 ;;
+esac
+`, ann, bob.home))
+	t.Setenv("PATH", bin) // without ssh, which needs these users in the real database
+	t.Setenv("SUDO_USER", "bob")
+
+	logIn := func(localUser string) (user, log string, err error) {
+		var text bytes.Buffer
+		hosts, err := New(Options{LocalUser: localUser, Caller: "bob", Log: slog.New(slog.NewTextHandler(&text, nil))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer hosts.Close()
+		h, err := hosts.Host("ssh://" + localUser + "@" + s.addr)
+		if err != nil {
+			return "", "", err
+		}
+		c, err := h.login(t.Context())
+		if err != nil {
+			return "", "", err
+		}
+		defer c.close()
+		return c.client().User(), text.String(), nil
+	}
+
+	for _, configured := range []string{"ann", "gone"} {
+		user, log, err := logIn(configured)
+		if err != nil || user != "bob" || !strings.Contains(log, "as bob, with the keys of bob") {
+			t.Errorf("in place of %s: user %q, log %q, %v", configured, user, log, err)
+		}
+	}
+
+	bob.writeKnownHosts()
+	if _, _, err := logIn("ann"); err == nil || !strings.Contains(err.Error(), "is not in "+bob.home) {
+		t.Errorf("bob does not know the host: %v", err)
+	}
+	if err := os.Remove(filepath.Join(bob.home, ".ssh", "id_ed25519")); err != nil {
+		t.Fatal(err)
+	}
+	_, _, err := logIn("ann")
+	if err == nil || !strings.Contains(err.Error(), ann) || !strings.Contains(err.Error(), bob.home) {
+		t.Errorf("no one has a key: %v", err)
+	}
+}
+
+func TestAdviseAgentWithSudo(t *testing.T) {
+	for _, c := range []struct {
+		call, env     string
+		forward, keep bool
+	}{
+		{"sudo requorum", "SSH_AUTH_SOCK=/agent", false, true},
+		{"sudo requorum", "HOME=/home/ann", true, true},
+		{"sudo --preserve-env=AWS_PROFILE,SSH_AUTH_SOCK requorum", "HOME=/home/ann", true, false},
+		{"sudo -E requorum", "HOME=/home/ann", true, false},
+		{"", "", false, true},
+	} {
+		advice := adviseAgentWithSudo(strings.Fields(c.call), strings.Fields(c.env))
+		if strings.Contains(advice, "ssh -A") != c.forward || strings.Contains(advice, "--preserve-env") != c.keep {
+			t.Errorf("%s with %s: %s", c.call, c.env, advice)
+		}
+	}
+}
