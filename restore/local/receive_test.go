@@ -133,6 +133,25 @@ func TestLabel(t *testing.T) {
 	}
 }
 
+// In a container's volume, the policy has another label than the engine has given to the data dir.
+func TestLabelOfLostMember(t *testing.T) {
+	label := []byte("system_u:object_r:container_file_t:s0:c1,c2\x00")
+	volume, staged := t.TempDir(), t.TempDir()
+	if err := unix.Lsetxattr(volume, selinux.Attribute, label, 0); err != nil {
+		t.Skipf("labels cannot be set here: %v", err)
+	}
+	fakeProgram(t, "matchpathcon", "echo system_u:object_r:var_t:s0")
+
+	if err := selinux.CopyLabel(staged, filepath.Join(volume, "member")); err != nil {
+		t.Fatal(err)
+	}
+	got := make([]byte, 100)
+	n, err := unix.Lgetxattr(staged, selinux.Attribute, got)
+	if err != nil || !bytes.Equal(got[:n], label) {
+		t.Errorf("the label is %q, %v", got[:max(n, 0)], err)
+	}
+}
+
 // fakeProgram puts a shell script into PATH until the test ends.
 func fakeProgram(t *testing.T, name, script string) {
 	t.Helper()

@@ -14,30 +14,44 @@ import (
 // Attribute is the extended attribute that contains the label of a file.
 const Attribute = "security.selinux"
 
-// CopyLabel gives all files in staged the SELinux label of live. If live does not exist, that is the label which the
-// policy has for this path. If there is no label, the kernel's own choice stays.
+// CopyLabel gives all files in staged the SELinux label of live, or the one that live should have if it does not exist.
+// If there is no label, the kernel's own choice stays.
 func CopyLabel(staged, live string) error {
-	label := make([]byte, 4096)
-	n, err := unix.Lgetxattr(live, Attribute, label)
-	if errors.Is(err, unix.ENOENT) {
-		label = policyLabel(live)
-		n, err = len(label), nil
+	label, err := findLabel(live)
+	if err != nil || len(label) == 0 {
+		return err
 	}
-	if n <= 0 && err == nil || errors.Is(err, unix.ENODATA) || errors.Is(err, unix.ENOTSUP) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("read the SELinux label of %s: %w", live, err)
-	}
+
 	return filepath.WalkDir(staged, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		if err := unix.Lsetxattr(path, Attribute, label[:n], 0); err != nil {
+		if err := unix.Lsetxattr(path, Attribute, label, 0); err != nil {
 			return fmt.Errorf("give %s the SELinux label of %s: %w", path, live, err)
 		}
 		return nil
 	})
+}
+
+// findLabel returns the label of a directory, or nil. For one that is lost, the policy counts only if it has a label
+// for this very place. Otherwise the directory above counts, which may be a volume that a container engine has labelled.
+func findLabel(path string) ([]byte, error) {
+	label := make([]byte, 4096)
+	n, err := unix.Getxattr(path, Attribute, label)
+	switch {
+	case err == nil:
+		return label[:n], nil
+	case errors.Is(err, unix.ENODATA), errors.Is(err, unix.ENOTSUP):
+		return nil, nil
+	case !errors.Is(err, unix.ENOENT) || path == filepath.Dir(path):
+		return nil, fmt.Errorf("read the SELinux label of %s: %w", path, err)
+	}
+
+	parent := filepath.Dir(path)
+	if own := policyLabel(path); own != nil && !bytes.Equal(own, policyLabel(parent)) {
+		return own, nil
+	}
+	return findLabel(parent)
 }
 
 // policyLabel returns the label that the SELinux policy has for a path, or nil without a label or a policy.
