@@ -9,12 +9,16 @@ import (
 )
 
 // With the settings of installers, a stop waits for no watcher, and a start for no corruption check. The killed members
-// keep every acknowledged write, for a live drill and for a rollback.
+// keep every acknowledged write, for a live drill and for a rollback, and run no hook for failures.
 func TestStopAndStartWithoutTimeouts(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, incident{})
 	s.shell(allowLiveDrills, s.all[0])
 	for _, h := range s.all {
+		h.file(t, "/etc/systemd/system/page.service", "[Service]\nExecStart=/bin/touch /var/log/paged\n", 0o644)
+		h.file(t, "/etc/systemd/system/etcd.service.d/hooks.conf",
+			"[Unit]\nOnFailure=page.service\n[Service]\nExecStopPost=+/bin/sh -c 'echo $$EXIT_STATUS >>/var/log/ends'\n",
+			0o644)
 		s.override(h, "ETCD_FEATURE_GATES=InitialCorruptCheck=true", "ETCD_ELECTION_TIMEOUT=5000")
 		s.client(t, h.host).Watch(t.Context(), "/unchanged")
 	}
@@ -40,8 +44,12 @@ func TestStopAndStartWithoutTimeouts(t *testing.T) {
 
 	for _, h := range s.all {
 		journal := h.journal(t)
-		if strings.Count(journal, "status=9/KILL") < 2 || !strings.Contains(journal, "initial corruption checking passed") {
+		kills := strings.Count(h.read(t, "/var/log/ends"), "KILL")
+		if kills < 2 || !strings.Contains(journal, "initial corruption checking passed") {
 			t.Errorf("the etcd of %s was not killed twice, or has not checked its data:\n%s", h.name, h.lastLog("etcd"))
+		}
+		if _, err := h.try(t, "test", "-e", "/var/log/paged"); err == nil {
+			t.Errorf("the stop of etcd on %s has run its OnFailure=:\n%s", h.name, h.lastLog("etcd"))
 		}
 		for line := range strings.Lines(journal) {
 			if strings.Contains(line, "failed hash kv request") &&

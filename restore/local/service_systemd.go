@@ -163,6 +163,9 @@ func dropInText(file, run, member string) []byte {
 # The same "requorum restore" again, or "requorum rollback", ends that and removes this file.
 [Unit]
 AssertPathExists=!%s
+# requorum may kill etcd to stop it sooner. That is no failure, so OnFailure= does not run.
+[Service]
+SuccessExitStatus=SIGKILL
 `, run, member, strings.ReplaceAll(file, "%", "%%"))
 }
 
