@@ -36,12 +36,21 @@ func OfCommand(start, dataDir string, nameDir DirNamer) Forecast {
 	}
 
 	o := readStart(words, plain, dataDir, nameDir)
-	if (o.Flags == nil || !o.Flags.Complete) && forcesNewCluster.MatchString(start) {
-		o.Problems = append(o.Problems, restore.Problem{Check: "flags", Origin: startCommand,
-			Detail: "force-new-cluster is in the start command, or in a file that it reads: the member would " +
-				"leave the others behind at its start; remove it"})
-	}
+	o.refuseForcedCluster([]string{start}, startCommand, "the "+startCommand)
 	return o
+}
+
+// refuseForcedCluster adds a problem if some settings are unknown, and a text that may become one has
+// force-new-cluster. origin is [Origin].From; where describes it in a sentence.
+func (o *Forecast) refuseForcedCluster(texts []string, origin, where string) {
+	isAllKnown := o.Flags != nil && o.Flags.Complete
+	if isAllKnown || !slices.ContainsFunc(texts, forcesNewCluster.MatchString) {
+		return
+	}
+
+	o.Problems = append(o.Problems, restore.Problem{Check: "flags", Origin: origin,
+		Detail: "force-new-cluster is in " + where + ", or in a file that it reads: the member would " +
+			"leave the others behind at its start; remove it"})
 }
 
 // readStart reads the settings of the first etcd in the words of a command. plain reports that a shell changes none.
@@ -76,7 +85,8 @@ func readStart(words []string, plain bool, dataDir string, nameDir DirNamer) (o 
 		}
 
 		args := shell.UntilEndOfCommand(words[i+1:])
-		if len(args) == 0 && len(env) == 0 {
+		from.Defaults = plain && !from.Prepared && words[0] == "cd" && isEtcdBinary(procs.Account{}, program)
+		if len(args) == 0 && len(env) == 0 && !from.Defaults {
 			return Forecast{}
 		}
 		o.addCommand(args, env, from, nameDir)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -16,12 +17,15 @@ import (
 	"github.com/requorum/requorum/internal/sys/shell"
 )
 
+// surroundings are the settings of a unit that decide what its command means. Each has a property of the same name.
+var surroundings = []string{"Environment", "PassEnvironment", "UnsetEnvironment", "BindPaths", "BindReadOnlyPaths",
+	"WorkingDirectory", "RootDirectory", "RootImage"}
+
 // OfUnit returns how a unit would start etcd, as systemd has loaded the unit.
 func OfUnit(ctx context.Context, manager systemctl.Client, unit string, nameDir DirNamer) (o Forecast) {
-	p, err := manager.Show(ctx, unit, "Id", "LoadState", "LoadError", "NeedDaemonReload", "UnitFileState", "BoundBy",
-		"ExecStart", "ExecStartPre", "Environment", "EnvironmentFiles", "BindPaths", "BindReadOnlyPaths",
-		"PassEnvironment", "UnsetEnvironment", "WorkingDirectory", "RootDirectory", "RootImage",
-		"User", "Group", "DynamicUser", "FragmentPath", "DropInPaths")
+	p, err := manager.Show(ctx, unit, append([]string{"Id", "LoadState", "LoadError", "NeedDaemonReload", "UnitFileState",
+		"BoundBy", "ExecStart", "ExecStartPre", "EnvironmentFiles", "User", "Group", "DynamicUser", "FragmentPath",
+		"DropInPaths", "SourcePath"}, surroundings...)...)
 	if err != nil {
 		o.AddProblem("service", "%v", err)
 		return o
@@ -59,12 +63,11 @@ func OfUnit(ctx context.Context, manager systemctl.Client, unit string, nameDir 
 		o.AddProblem("permissions", "%s cannot be written to: %v; run requorum as root, or with sudo", systemctl.UnitDir, err)
 	}
 
-	if p.Get("DynamicUser") != "yes" {
+	if p.Get("DynamicUser") != "yes" && len(p.ListHidden("DynamicUser", "User", "Group")) == 0 {
 		o.Owner = systemctl.OwnerOf(p.Get("User"), p.Get("Group"))
 	}
-	if p.Get("RootDirectory") == "" && p.Get("RootImage") == "" {
-		loadedUnit{unit, p, manager, nameDir}.addExecStart(ctx, &o)
-	}
+	p.CompleteFromFiles(surroundings...)
+	loadedUnit{unit, p, manager, nameDir}.addExecStart(ctx, &o)
 	return o
 }
 
@@ -84,7 +87,15 @@ func (u loadedUnit) addExecStart(ctx context.Context, o *Forecast) {
 	o.files = strings.Fields(u.shown.Get("FragmentPath") + " " + u.shown.Get("DropInPaths"))
 	env, isComplete := u.readEnvironment(ctx, o)
 
-	for _, line := range u.shown["ExecStart"] {
+	hidden := u.shown.ListHidden(append([]string{"ExecStart", "EnvironmentFiles"}, surroundings...)...)
+	if len(hidden) > 0 {
+		o.AddWarning("service", "systemd does not show %s of unit %s, so the settings with which it starts etcd are "+
+			"unknown: compare them yourself", strings.Join(hidden, ", "), u.name)
+	}
+	hasOwnRoot := u.shown.Get("RootDirectory") != "" || u.shown.Get("RootImage") != ""
+	isReadable := len(hidden) == 0 && !hasOwnRoot
+
+	for _, line := range u.shown.Lines("ExecStart") {
 		m := shownCommand.FindStringSubmatch(line)
 		if m == nil {
 			continue
@@ -95,12 +106,33 @@ func (u loadedUnit) addExecStart(ctx context.Context, o *Forecast) {
 		o.Words = append(o.Words, words...)
 
 		call, found := findEtcdCall(words)
-		if found {
+		if found && isReadable {
 			call.isHidden = call.isHidden || !isComplete
 			u.addCall(call, env, o)
-			return
+			break
 		}
 	}
+
+	where := "unit " + u.name
+	if source := u.shown.Get("SourcePath"); source != "" { // such as a quadlet
+		where += ", which is made from " + source
+	}
+	o.refuseForcedCluster(slices.Concat(o.Words, env.List(), readContainerEnvironment(o.Words)), "unit "+u.name, where)
+}
+
+// readContainerEnvironment returns the text of the files that the words of a command name with --env-file.
+func readContainerEnvironment(words []string) (texts []string) {
+	for i, word := range words {
+		file, isFile := strings.CutPrefix(word, "--env-file=")
+		if i > 0 && words[i-1] == "--env-file" {
+			file, isFile = word, true
+		}
+		if isFile {
+			text, _ := disk.ReadFile(file) // without it, less is known
+			texts = append(texts, string(text))
+		}
+	}
+	return texts
 }
 
 // readEnvironment returns the environment of the unit's commands, and whether all of it is known. It adds the
@@ -118,7 +150,7 @@ func (u loadedUnit) readEnvironment(ctx context.Context, o *Forecast) (env syste
 	}
 
 	isComplete = u.shown.Get("PassEnvironment") == ""
-	for _, line := range u.shown["EnvironmentFiles"] {
+	for _, line := range u.shown.Lines("EnvironmentFiles") {
 		pattern, optional := systemctl.ParseFileSetting(line)
 		files, err := filepath.Glob(pattern)
 		if err == nil && len(files) == 0 && !optional {

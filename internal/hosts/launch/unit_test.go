@@ -118,6 +118,78 @@ func TestUnitSettings(t *testing.T) {
 	}
 }
 
+// What an old systemd does not show is read from the unit's files, or is unknown.
+func TestUnitWithHiddenValues(t *testing.T) {
+	dir := t.TempDir()
+	program, unit := filepath.Join(dir, "etcd"), filepath.Join(dir, "etcd.service")
+	etcdtest.WriteScript(t, program, etcdMain)
+	const hidden = "Environment=ETCD_NAME=h1 [unprintable]\nBindPaths=[unprintable]\nLoadError=[unprintable]\n"
+	const spaced = "Environment=ETCD_NAME=%H \\\n 'ARGS=--data-dir /d'\n"
+
+	for _, c := range []struct {
+		name, shown, written string
+		dataDir              string // "": the settings are unknown
+	}{
+		{"an assignment with a space", hidden, spaced, "/d"},
+		{"one that is replaced", hidden, `Environment="ARGS=--data-dir /old"` + "\n" + spaced, "/d"},
+		{"a specifier", hidden, `Environment="ARGS=--data-dir /%H"`, ""},
+		{"other files than systemd has read", hidden, "Environment=ETCD_NAME=h1", ""},
+		{"mounts", hidden, spaced + "BindPaths=/srv:/d", ""},
+		{"a drop-in with a space in its name", hidden + "DropInPaths=[unprintable]\n", spaced, ""},
+		{"an environment file", "EnvironmentFiles=[unprintable]\n", "", ""},
+	} {
+		if err := os.WriteFile(unit, []byte("[Service]\n"+c.written+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		show(t, systemctlText+c.shown+"FragmentPath="+unit+"\nExecStart={ path="+program+" ; argv[]="+program+
+			" $ARGS ; ignore_errors=no }\n")
+		o := OfUnit(t.Context(), systemctl.Client{}, "etcd.service", AsFound)
+
+		problems := slices.DeleteFunc(o.Problems, func(p restore.Problem) bool { return p.Check == "permissions" })
+		isUnknown := o.Flags == nil && len(problems) == 1 && problems[0].Warn
+		isKnown := o.Flags != nil && o.Flags.Complete && o.Flags.Name == "h1" && len(problems) == 0
+		isRight := isUnknown
+		if c.dataDir != "" {
+			isRight = isKnown && o.Flags.DataDir == c.dataDir
+		}
+		if !isRight {
+			t.Errorf("%s: flags %+v, problems %+v; want data dir %q", c.name, o.Flags, problems, c.dataDir)
+		}
+	}
+
+	show(t, strings.Replace(systemctlText, "\nUser=", "\nUser=[unprintable]", 1))
+	if owner := OfUnit(t.Context(), systemctl.Client{}, "etcd.service", AsFound).Owner; owner != nil {
+		t.Errorf("a hidden user is taken for %+v", owner)
+	}
+}
+
+// The settings of a container are not read from its unit, but force-new-cluster is found there.
+func TestForcedClusterInQuadlet(t *testing.T) {
+	const source = "/etc/containers/systemd/etcd.container"
+	file := filepath.Join(t.TempDir(), "etcd.env")
+	if err := os.WriteFile(file, []byte("ETCD_NAME=a\nETCD_FORCE_NEW_CLUSTER=true\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	for args, isForced := range map[string]bool{
+		"quay.io/coreos/etcd etcd --name a --force-new-cluster":  true,
+		"--env ETCD_FORCE_NEW_CLUSTER=true quay.io/coreos/etcd":  true,
+		"--env-file " + file + " quay.io/coreos/etcd":            true,
+		"--env ETCD_FORCE_NEW_CLUSTER=false quay.io/coreos/etcd": false,
+		"quay.io/coreos/etcd etcd --force-new-cluster=false":     false,
+	} {
+		show(t, systemctlText+"SourcePath="+source+"\nExecStart={ path=/usr/bin/podman ; argv[]=/usr/bin/podman run "+
+			args+" ; ignore_errors=no }\n")
+		problems := OfUnit(t.Context(), systemctl.Client{}, "etcd.service", AsFound).Problems
+		isNamed := slices.ContainsFunc(problems, func(p restore.Problem) bool {
+			return p.Check == "flags" && !p.Warn && strings.Contains(p.Detail, source)
+		})
+		if isNamed != isForced {
+			t.Errorf("podman run %s: %+v", args, problems)
+		}
+	}
+}
+
 // What would keep a unit from being started is found before anything is stopped.
 func TestUnitProblems(t *testing.T) {
 	dir := t.TempDir()

@@ -14,8 +14,35 @@ import (
 // Properties are systemd's properties of the unit. A property can have several lines.
 type Properties map[string][]string
 
+// unprintable is what systemctl shows in place of a value, or of an item in a list, that it cannot print. For
+// systemd 239, as in RHEL 8, that includes each item with a space.
+const unprintable = "[unprintable]"
+
+// Lines returns the lines of a property, without what is hidden.
+func (p Properties) Lines(name string) (lines []string) {
+	for _, line := range p[name] {
+		if strings.Contains(line, unprintable) {
+			line = strings.TrimSpace(strings.ReplaceAll(line, unprintable, ""))
+		}
+		if line != "" {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
 // Get returns the lines of a property, joined by spaces.
-func (p Properties) Get(name string) string { return strings.Join(p[name], " ") }
+func (p Properties) Get(name string) string { return strings.Join(p.Lines(name), " ") }
+
+// ListHidden returns those of the named properties that systemd does not show in full. Their values are unknown.
+func (p Properties) ListHidden(names ...string) (hidden []string) {
+	for _, name := range names {
+		if strings.Contains(strings.Join(p[name], " "), unprintable) {
+			hidden = append(hidden, name)
+		}
+	}
+	return hidden
+}
 
 func parseProperties(text string) Properties {
 	found := Properties{}
