@@ -31,4 +31,11 @@ sed -i s/ann/bob/ /etc/sudoers.d/ann`)
 
 	h.exec(t, "userdel", "ann")
 	h.typeIn(t, "runuser -u bob -- sudo requorum config check", "as bob, with the keys of bob", "hosts     proven")
+
+	// Without a configuration, sudo and timeout have etcd's flag among their arguments.
+	for _, h := range hosts {
+		h.exec(t, "systemctl", "stop", "etcd")
+	}
+	h.exec(t, "rm", packagedConfig)
+	h.typeIn(t, "runuser -u bob -- sudo timeout 300 requorum repair --yes --data-dir "+debianData, "is repaired")
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-// defaultPeerURL is what etcd advertises without a flag.
+// defaultPeerURL is what etcd advertises without a flag. After a restore by etcdutl without one, the cluster lists it
+// whatever flags etcd has.
 const defaultPeerURL = "http://localhost:2380"
 
 // flagsProblem returns a problem with the settings f, whose text says where they come from.
@@ -63,10 +64,7 @@ func (p *memberDirs) compareWithMember(f *restore.Flags, ports []restore.Port) (
 		found = append(found, flagsProblem(f, "--force-new-cluster is set by %s: the member would leave the others "+
 			"behind at its start; remove it", f.From))
 	}
-	advertised := slices.Concat(f.AdvertisePeer, f.AdvertiseClient)
-	if len(f.AdvertisePeer) == 0 {
-		advertised = append(advertised, defaultPeerURL)
-	}
+	advertised := slices.Concat(f.AdvertisePeer, f.AdvertiseClient, []string{defaultPeerURL})
 	urls := map[string][]string{m.PeerURL: f.ListenPeer, m.ClientURL: f.ListenClient}
 	if p.member.ServiceProperties().HasDockerNetwork { // it can be published at any port
 		delete(urls, m.ClientURL)

@@ -16,7 +16,8 @@ func TestListenPeerOfContainerIsEtcdsOwn(t *testing.T) {
 	t.Setenv("ETCD_LISTEN_PEER_URLS", own)
 
 	// The echo shows that the process has its environment.
-	etcd := exec.Command("cat")
+	etcd := exec.Command("sh", "-c", "cat; true")
+	etcd.Args[0] = "etcd"
 	input, inErr := etcd.StdinPipe()
 	output, outErr := etcd.StdoutPipe()
 	if err := errors.Join(inErr, outErr, etcd.Start()); err != nil {

@@ -91,10 +91,7 @@ func (p *memberDirs) readProcessFlags(ctx context.Context, running []restore.Pro
 	}
 	for _, found := range running {
 		proc, ok := procs.Read(found.PID, func(proc procs.Process) bool { return p.isUserOf(ctx, proc) })
-		if !ok {
-			continue
-		}
-		if set := launch.SettingsOf(proc); set["data-dir"]+set["name"]+set["config-file"] != "" {
+		if ok && launch.IsServerProcess(proc) {
 			return launch.FlagsOfProcess(proc, p.configuredPath), proc.Account
 		}
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // processes returns the other processes that use the member's directories: they have a file in these open, wherever the
-// dirs were renamed to, or name the data dir in their command line or environment.
+// dirs were renamed to, or are an etcd that names the data dir in its command line or environment.
 func (p *memberDirs) processes() ([]restore.Process, error) {
 	var dirs []string
 	for _, u := range p.units() {
@@ -23,7 +23,7 @@ func (p *memberDirs) processes() ([]restore.Process, error) {
 	return procs.FindUsers(dirs, db, p.namesDataDir)
 }
 
-// namesDataDir returns how the settings of the process name the data dir, or "".
+// namesDataDir returns how the settings of an etcd process name the data dir, or "".
 func (p *memberDirs) namesDataDir(pid int) string {
 	if !procs.Mentions(pid, "-data-dir", "ETCD_") {
 		return ""
@@ -40,7 +40,7 @@ func (p *memberDirs) namesDataDir(pid int) string {
 	if !filepath.IsAbs(dir) {
 		dir = filepath.Join(proc.Cwd, dir)
 	}
-	if real, err := resolveLinks(dir); err != nil || real != p.data {
+	if real, err := resolveLinks(dir); err != nil || real != p.data || !launch.IsServerProcess(proc) {
 		return ""
 	}
 	return "runs with data dir " + dir

@@ -188,6 +188,26 @@ func TestProcessOfAnotherUser(t *testing.T) {
 	}
 }
 
+// A wrapper of requorum has etcd's flag among its arguments. An etcd of another name is still found.
+func TestOnlyEtcdIsEtcd(t *testing.T) {
+	m := newMachine(t)
+	data := m.mkdir("data", 0)
+	wrapper := exec.Command("timeout", "600", "sh", "-c", "read never", "requorum", "repair", "--data-dir", data)
+	in, err := wrapper.StdinPipe()
+	m.must(err)
+	m.must(wrapper.Start())
+	t.Cleanup(func() { _, _ = in.Close(), wrapper.Wait() })
+
+	if s, _ := m.inspect(restore.Service{}); s.Flags != nil || len(s.Running) > 0 {
+		t.Errorf("the wrapper is taken for etcd: flags %+v, running %+v", s.Flags, s.Running)
+	}
+
+	m.start(0, nil, "patroni", "--data-dir", data) // its file has the text by which etcd is recognized
+	if s, _ := m.inspect(restore.Service{}); s.Flags == nil || len(s.Running) != 1 {
+		t.Errorf("an etcd of another name: flags %+v, running %+v", s.Flags, s.Running)
+	}
+}
+
 // The version of an etcd in a container is still found, with the rights of its user.
 func TestProcessInContainer(t *testing.T) {
 	m := newMachine(t)

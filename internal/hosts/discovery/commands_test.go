@@ -50,3 +50,40 @@ func TestRepeatedCommands(t *testing.T) {
 		t.Errorf("after a reboot has removed its directory, %s is read as %+v", s.Start, o)
 	}
 }
+
+// Without an absolute path in its flags, a server is found by its arguments and its working directory.
+func TestCommandsInWorkingDirectory(t *testing.T) {
+	t.Parallel()
+	here, there := filepath.Join(t.TempDir(), "it's here"), t.TempDir()
+	program := filepath.Join(t.TempDir(), "etcd")
+	if err := errors.Join(os.Mkdir(here, 0o700), os.Symlink("/bin/sh", program)); err != nil {
+		t.Fatal(err)
+	}
+	servers := []struct {
+		cwd  string
+		args []string
+		pid  int
+	}{{cwd: here}, {cwd: there}, {cwd: here, args: []string{"-s", "--", "--data-dir", "d+"}},
+		{cwd: there, args: []string{"-s", "--", "--force-new-cluster", "--data-dir", "d+"}}}
+	for i, server := range servers {
+		cmd := exec.Command(program, server.args...) // the shell waits for its input
+		cmd.Dir = server.cwd
+		input, err := cmd.StdinPipe()
+		if err = errors.Join(err, cmd.Start()); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _, _ = input.Close(), cmd.Wait() })
+		servers[i].pid = cmd.Process.Pid
+	}
+
+	for _, server := range servers {
+		s := repeatCommand(append([]string{"./etcd"}, server.args...), program, server.cwd)
+		if out, err := exec.Command("sh", "-c", s.Status).Output(); err != nil || string(out) != fmt.Sprintln(server.pid) {
+			t.Errorf("%s finds %q, not %d: %v", s.Status, out, server.pid, err)
+		}
+	}
+	stopped := repeatCommand([]string{"etcd"}, program, t.TempDir())
+	if out, err := exec.Command("sh", "-c", stopped.Status).Output(); err == nil {
+		t.Errorf("%s finds %q in another directory", stopped.Status, out)
+	}
+}

@@ -22,6 +22,20 @@ func FindServerProcesses() ([]restore.Process, error) {
 	})
 }
 
+// IsServerProcess reports whether a process is an etcd server. A wrapper such as sudo or timeout is not, whatever
+// flags it passes on. For a program of another name, it reads the program's file.
+func IsServerProcess(p procs.Process) bool {
+	switch {
+	case !etcdflags.IsServer(p.Argv[1:]):
+		return false
+	case procs.IsEtcd(p.Argv[0]), procs.IsEtcd(p.Program):
+		return true
+	case strings.HasPrefix(filepath.Base(p.Program), "requorum"): // it contains the text by which it recognizes etcd
+		return false
+	}
+	return p.Program != "" && isEtcdBinary(p.Account, p.Root+p.Program)
+}
+
 // SettingsOf returns the settings of an etcd server that runs, and so has accepted them.
 func SettingsOf(p procs.Process) etcdflags.Settings {
 	if !etcdflags.IsServer(p.Argv[1:]) {

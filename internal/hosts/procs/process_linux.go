@@ -119,10 +119,22 @@ func unitOf(groups string) string {
 		if len(fields) < 3 || fields[1] != "" && fields[1] != "name=systemd" {
 			continue
 		}
-		if unit := path.Base(fields[2]); strings.HasPrefix(fields[2], "/system.slice/") && strings.HasSuffix(unit,
-			".service") {
+		parent, unit := path.Split(fields[2])
+		isUserManager := strings.HasPrefix(unit, "user@")
+		if strings.HasSuffix(unit, ".service") && !isUserManager && isOfSystemManager(parent) {
 			return unit
 		}
 	}
 	return ""
+}
+
+// isOfSystemManager reports whether the system's service manager makes the units in a cgroup. The manager of a user or
+// of another machine is itself in a unit, so the path to its units has a part that is no slice.
+func isOfSystemManager(group string) bool {
+	if strings.HasPrefix(group, "/system.slice/") { // also as a container without a cgroup namespace sees its own units
+		return true
+	}
+
+	parts := strings.FieldsFunc(group, func(r rune) bool { return r == '/' })
+	return !slices.ContainsFunc(parts, func(part string) bool { return !strings.HasSuffix(part, ".slice") })
 }
