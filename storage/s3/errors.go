@@ -107,8 +107,17 @@ func (s *Store) wrapError(ctx context.Context, op, key string, err error) error 
 	if errors.Is(err, storage.ErrKey) {
 		return e
 	}
+	if answer, isForeign := findForeignAnswer(err); isForeign {
+		e.Err = &shortError{answer.describe(), err}
+		e.Advice, e.Kind = answer.explain()
+		return e
+	}
+
 	e.Kind = kindOf(err)
 	e.Advice = cmp.Or(s.describeWhiteSpace(e.Kind), advise(e.Kind, err))
+	if isExpired(err) && s.renewed.isOfRole() {
+		e.Advice = "new credentials of the role did not help: check this machine's clock, and the service that issues them"
+	}
 	if errors.Is(e.Kind, storage.ErrDenied) && strings.HasPrefix(s.o.SSE, "aws:kms") {
 		e.Advice += "; the KMS key needs kms:GenerateDataKey and kms:Decrypt, also for putting"
 	}
@@ -217,6 +226,13 @@ func kindOf(err error) error {
 		return nil
 	case st == 0:
 		return kindOfConnectionError(err)
+	}
+	return kindOfStatus(st)
+}
+
+// kindOfStatus returns the class of an answer without a known code, or nil.
+func kindOfStatus(st int) error {
+	switch {
 	case st == http.StatusNotFound:
 		return fs.ErrNotExist
 	case st == http.StatusUnauthorized, st == http.StatusForbidden:

@@ -102,6 +102,8 @@ type Store struct {
 	crc    checksum
 	retry  storage.RetryOptions
 
+	renewed *renewedCredentials // unused if the options have keys
+
 	// What this server turned out not to know. See [Store.callAdapted].
 	noConditions, noChecksums atomic.Bool
 	versioning                atomic.Pointer[versioning]
@@ -155,6 +157,7 @@ func open(ctx context.Context, o Options, adjust ...func(*s3.Options)) (*Store, 
 	}
 	if o.AccessKeyID == "" {
 		renewed.provider, cfg.Credentials = cfg.Credentials, renewed
+		cfg.APIOptions = append(cfg.APIOptions, renewed.repeatAfterExpiry)
 	}
 	client := s3.NewFromConfig(cfg, func(c *s3.Options) {
 		if o.Endpoint != "" {
@@ -184,7 +187,7 @@ func open(ctx context.Context, o Options, adjust ...func(*s3.Options)) (*Store, 
 	if resolved.Region == "" {
 		return nil, fail(errors.New("no region: give one with region=…, in the profile or in AWS_REGION"))
 	}
-	s := &Store{client: client, o: o, name: "s3://" + o.Bucket, crc: newChecksum(),
+	s := &Store{client: client, o: o, name: "s3://" + o.Bucket, crc: newChecksum(), renewed: renewed,
 		retry: storage.RetryOptions{Attempts: 8, Wait: 500 * time.Millisecond, MaxWait: 20 * time.Second}}
 	if endpoint := aws.ToString(resolved.BaseEndpoint); endpoint != "" {
 		s.name += " at " + endpoint

@@ -305,7 +305,8 @@ func TestStall(t *testing.T) {
 
 // adjustedOnce is s without patience.
 func adjustedOnce(s *Store) *Store {
-	return &Store{client: s.client, o: s.o, name: s.name, crc: s.crc, retry: storage.RetryOptions{Attempts: 1}}
+	return &Store{client: s.client, o: s.o, name: s.name, crc: s.crc, renewed: s.renewed,
+		retry: storage.RetryOptions{Attempts: 1}}
 }
 
 // answerOf is a server's refusal.

@@ -1,0 +1,75 @@
+package s3
+
+import (
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/aws/smithy-go"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage"
+)
+
+// A foreignAnswer is not in the language of S3. It comes from a proxy, or from another server at the endpoint.
+type foreignAnswer struct{ *http.Response }
+
+// findForeignAnswer returns the answer that caused err, if it is foreign.
+func findForeignAnswer(err error) (answer foreignAnswer, found bool) {
+	failed, ok := errors.AsType[*smithyhttp.ResponseError](err)
+	if !ok || failed.Response == nil || failed.Response.Response == nil {
+		return foreignAnswer{}, false
+	}
+	answer = foreignAnswer{failed.Response.Response}
+
+	if answer.Request != nil && answer.Request.Method == http.MethodHead {
+		return answer, false // it has no body, whoever sent it
+	}
+
+	contentType := answer.Header.Get("Content-Type")
+	isForPeople := strings.HasPrefix(contentType, "text/html") || strings.HasPrefix(contentType, "text/plain")
+	if _, isMalformed := errors.AsType[*xml.SyntaxError](err); isMalformed {
+		// A listing of S3 that was cut off is malformed too.
+		return answer, answer.StatusCode >= http.StatusMultipleChoices || strings.HasPrefix(contentType, "text/html")
+	}
+
+	// The SDK takes the message from the status if the body has none.
+	api, isAPI := errors.AsType[smithy.APIError](err)
+	lacksMessage := isAPI && api.ErrorMessage() == http.StatusText(answer.StatusCode) &&
+		api.ErrorCode() == strings.ReplaceAll(api.ErrorMessage(), " ", "")
+	return answer, lacksMessage && (isForPeople || answer.StatusCode == http.StatusRequestEntityTooLarge)
+}
+
+// describe returns the status and the sender.
+func (a foreignAnswer) describe() string {
+	text := strings.TrimSpace(fmt.Sprintf("HTTP %d %s", a.StatusCode, http.StatusText(a.StatusCode)))
+	if server := a.Header.Get("Server"); server != "" {
+		text += fmt.Sprintf(" from %.50s", server)
+	}
+	return safetext.Line(text) + ", which is no answer of S3"
+}
+
+// explain returns the class of the answer, which can be nil, and what to try.
+func (a foreignAnswer) explain() (advice string, kind error) {
+	const checkEndpoint = "check that the endpoint is the S3 port of the server, and that a proxy passes all requests on"
+
+	switch a.StatusCode {
+	case http.StatusRequestEntityTooLarge:
+		return fmt.Sprintf("a proxy limits the size of requests: allow more than %d MiB, in nginx with "+
+			"client_max_body_size 0", partSize>>20), storage.ErrRefused
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusProxyAuthRequired:
+		return "a proxy or a firewall refuses the request: check its rules and its login", storage.ErrDenied
+	case http.StatusBadGateway, http.StatusGatewayTimeout:
+		return "a proxy does not reach the server behind it: check that server", storage.ErrUnreachable
+	case http.StatusServiceUnavailable, http.StatusTooManyRequests:
+		return "a proxy limits the rate of requests, or has no server behind it", storage.ErrBusy
+	case http.StatusMovedPermanently, http.StatusFound, http.StatusTemporaryRedirect, http.StatusPermanentRedirect:
+		return "the endpoint redirects, as from http:// to https://: write its final address", storage.ErrRefused
+	case http.StatusNotFound, http.StatusOK: // they say nothing about the object
+		return checkEndpoint, storage.ErrRefused
+	}
+	return checkEndpoint, kindOfStatus(a.StatusCode)
+}
