@@ -61,6 +61,69 @@ func (p childProcess) command(ctx context.Context) (*exec.Cmd, error) {
 	return cmd, nil
 }
 
+// A startedChild is a child process that has begun to run.
+type startedChild struct {
+	cmd      *exec.Cmd
+	messages *os.File // its output
+	stderr   stderrHead
+	ended    chan struct{} // the result is in cmd.ProcessState
+}
+
+func (p childProcess) start(ctx context.Context, request []byte) (*startedChild, error) {
+	cmd, err := p.command(ctx)
+	if err != nil {
+		return nil, err
+	}
+	messages, stdout, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+
+	c := &startedChild{cmd: cmd, messages: messages, ended: make(chan struct{})}
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(request), stdout, &c.stderr
+	err = child.Start(cmd, func(error) { close(c.ended) })
+	if err := errors.Join(err, stdout.Close()); err != nil {
+		return nil, errors.Join(err, messages.Close())
+	}
+	return c, nil
+}
+
+// startPatiently starts the child, and starts another one if that hangs. A new process closes the files of this one,
+// which hangs if an upload writes to a mount that hangs. Package hang gets rid of such a file within startWithin.
+func (p childProcess) startPatiently(ctx context.Context, request []byte) (*startedChild, error) {
+	const startWithin, attempts = 17 * time.Second, 4
+
+	type result struct {
+		child *startedChild
+		err   error
+	}
+	results, isDecided := make(chan result), make(chan struct{})
+	defer close(isDecided)
+
+	for range attempts {
+		go func() {
+			c, err := p.start(ctx, request)
+			select {
+			case results <- result{c, err}:
+			case <-isDecided:
+				if err == nil { // it is not needed any more
+					_, _ = c.cmd.Process.Kill(), c.messages.Close()
+				}
+			}
+		}()
+
+		select {
+		case r := <-results:
+			return r.child, r.err
+		case <-time.After(startWithin):
+		}
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+	}
+	return nil, fmt.Errorf("it has not begun within %s: does a mount hang?", attempts*startWithin)
+}
+
 // runChild runs a child process until it has replied. The error is that of p.read, or explains why the reply is
 // incomplete. It is a *CheckError if the file can be the reason, which it cannot be before the child's greeting.
 func runChild(ctx context.Context, p childProcess) error {
@@ -72,24 +135,13 @@ func runChild(ctx context.Context, p childProcess) error {
 	killable, kill := context.WithCancelCause(ctx)
 	defer kill(nil)
 
-	cmd, err := p.command(killable)
+	started, err := p.startPatiently(killable, requestJSON)
 	if err != nil {
-		return err
-	}
-	cmd.Stdin = bytes.NewReader(requestJSON)
-	var stderr stderrHead
-	cmd.Stderr = &stderr
-	messages, stdout, err := os.Pipe()
-	if err != nil {
-		return err
-	}
-	defer messages.Close()
-	cmd.Stdout = stdout
-	ended := make(chan struct{})
-	err = child.Start(cmd, func(error) { close(ended) }) // the result is also in cmd.ProcessState
-	if err := errors.Join(err, stdout.Close()); err != nil {
 		return fmt.Errorf("start a child process: %w", err)
 	}
+	cmd, messages, stderr := started.cmd, started.messages, &started.stderr
+	defer messages.Close()
+
 	timer := time.AfterFunc(p.stall, func() { kill(fmt.Errorf("%w for %s, killed", errStalled, p.stall)) })
 	defer timer.Stop()
 	first := make([]byte, len(greeting))
@@ -101,7 +153,7 @@ func runChild(ctx context.Context, p childProcess) error {
 	if !greeted || !errors.Is(err, io.EOF) {
 		kill(nil) // after the last message or an invalid one, the child is not needed
 	}
-	<-ended
+	<-started.ended
 
 	var checkErr *CheckError
 	switch {
@@ -115,7 +167,7 @@ func runChild(ctx context.Context, p childProcess) error {
 	case errors.Is(context.Cause(killable), errStalled):
 		return fmt.Errorf("%w, in stage %q", context.Cause(killable), p.stage())
 	}
-	return p.explainEnd(cmd.ProcessState, &stderr, err)
+	return p.explainEnd(cmd.ProcessState, stderr, err)
 }
 
 // explainEnd returns why a process has ended without a complete reply. err is the error of reading the reply.
