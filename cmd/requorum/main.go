@@ -18,6 +18,7 @@ import (
 	"github.com/requorum/requorum"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/sys/notice"
 	"github.com/requorum/requorum/internal/text/advice"
 )
 
@@ -50,6 +51,7 @@ func run(ctx context.Context, args []string, std cli.Streams, repairing *wiring.
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
+	ctx = notice.With(ctx, env.ShowNotice)
 	cmd, err := root.ExecuteContextC(advice.WithCall(ctx, a.Complete))
 	env.DisconnectHosts()
 	return a.Finish(ctx, cmd, err)

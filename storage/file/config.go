@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 
+	"github.com/requorum/requorum/internal/sys/mounts"
 	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/storage"
 )
@@ -33,4 +34,16 @@ func (*Config) Check(setting.Section) {}
 // Open returns the store, as [New] does.
 func (c *Config) Open(context.Context) (storage.Store, error) {
 	return New(Options{Dir: string(c.Path), Mounted: c.Mounted})
+}
+
+// MissingMount returns a mount that this machine expects for the directory, if the store would use the disk beneath it.
+// It returns nil if that is unknown, and with Mounted, because then every operation is refused.
+func (c *Config) MissingMount(ctx context.Context) *mounts.Mount {
+	s, err := New(Options{Dir: string(c.Path)})
+	if err != nil || c.Mounted {
+		return nil
+	}
+
+	missing, _ := s.findMissingMount(ctx) // the first operation reports a file system that hangs
+	return missing
 }

@@ -1,7 +1,6 @@
 package file
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/requorum/requorum/internal/sys/hang"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -22,29 +22,31 @@ import (
 func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
 		w := walk{s: s, prefix: prefix, after: after, yield: yield}
-		err := cmp.Or(s.checkMounted(), s.refuseLinks(prefix))
-		if err == nil {
-			err = w.dir(ctx, "")
-		}
-		if err != nil && !errors.Is(err, errStop) {
-			if ctx.Err() == nil {
-				err = s.wrapError("list", prefix, err)
-			}
-			yield(storage.Object{}, err)
+		if err := w.root(ctx); err != nil && !errors.Is(err, errStop) {
+			yield(storage.Object{}, s.wrapError(ctx, "list", prefix, err))
 		}
 	}
 }
 
 // refuseLinks returns an error if a name before a slash of key is a link. No listing shows what is behind it, and
 // its author would choose what root reads and writes.
-func (s *Store) refuseLinks(key string) error {
+func (s *Store) refuseLinks(ctx context.Context, key string) error {
 	for i, c := range key {
 		if c != '/' {
 			continue
 		}
-		if target, err := os.Readlink(s.path(key[:i])); err == nil {
+
+		path := s.path(key[:i])
+		target, err := hang.Ask(ctx, s.fs, func() (string, error) {
+			target, _ := os.Readlink(path) // it is no link, or the next call reports the error
+			return target, nil
+		})
+		if err != nil {
+			return err
+		}
+		if target != "" {
 			return fmt.Errorf("%w: %s is a link to %q: put that in its place, or mount it there", storage.ErrKey,
-				s.path(key[:i]), target)
+				path, target)
 		}
 	}
 	return nil
@@ -58,15 +60,23 @@ type walk struct {
 	yield         func(storage.Object, error) bool
 }
 
+// root walks the store.
+func (w *walk) root(ctx context.Context) error {
+	if err := w.s.checkMounted(ctx); err != nil {
+		return err
+	}
+	if err := w.s.refuseLinks(ctx, w.prefix); err != nil {
+		return err
+	}
+	return w.dir(ctx, "")
+}
+
 // dir walks the directory whose keys begin with head: "" or a key and a slash.
 func (w *walk) dir(ctx context.Context, head string) error {
-	if ctx.Err() != nil {
-		return fmt.Errorf("list %s: %w", w.prefix, context.Cause(ctx))
-	}
-	entries, err := readUnsorted(w.s.path(head))
+	entries, err := w.s.readDir(ctx, w.s.path(head))
 	if errors.Is(err, fs.ErrNotExist) {
 		if head == "" {
-			return w.emptyRoot()
+			return w.emptyRoot(ctx)
 		}
 		return nil // a Delete took it meanwhile
 	}
@@ -102,7 +112,7 @@ func (w *walk) dir(ctx context.Context, head string) error {
 		if name <= w.after || !strings.HasPrefix(name, w.prefix) {
 			continue
 		}
-		info, err := os.Lstat(w.s.path(name))
+		info, err := w.s.lstat(ctx, w.s.path(name))
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 			continue // deleted meanwhile
 		}
@@ -116,19 +126,9 @@ func (w *walk) dir(ctx context.Context, head string) error {
 	return nil
 }
 
-// readUnsorted is [os.ReadDir] in any order.
-func readUnsorted(path string) ([]fs.DirEntry, error) {
-	dir, err := os.OpenFile(path, os.O_RDONLY|syscall.O_DIRECTORY, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer dir.Close()
-	return dir.ReadDir(-1)
-}
-
 // emptyRoot distinguishes a store that is still empty from a path that cannot be right.
-func (w *walk) emptyRoot() error {
-	if _, err := os.Stat(filepath.Dir(w.s.dir)); errors.Is(err, fs.ErrNotExist) {
+func (w *walk) emptyRoot(ctx context.Context) error {
+	if _, err := w.s.stat(ctx, filepath.Dir(w.s.dir)); errors.Is(err, fs.ErrNotExist) {
 		return w.s.missingParent()
 	} else if err != nil {
 		return err

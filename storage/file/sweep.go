@@ -12,16 +12,18 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/hang"
 	"github.com/requorum/requorum/storage"
 )
 
 // Confirm implements [storage.Confirmer] by reading the file back, from the disk where the system lets us ask for that.
 func (s *Store) Confirm(ctx context.Context, key string, want storage.Want) (string, error) {
-	if storage.CheckKey(key) == nil {
-		if f, err := os.Open(s.path(key)); err == nil { // otherwise, ReadBack returns the error
+	if f, err := s.openObject(ctx, key, 0); err == nil { // otherwise, ReadBack returns the error
+		_ = f.Do(ctx, func(f *os.File) error {
 			disk.DropCache(f, 0)
-			_ = f.Close() // nothing was written to it
-		}
+			return nil
+		})
+		_ = f.Close(ctx) // nothing was written to it
 	}
 	return storage.ReadBack(ctx, s, key, want)
 }
@@ -36,7 +38,7 @@ func (s *Store) Unfinished(ctx context.Context, prefix string) iter.Seq2[storage
 			now, err = s.Now(ctx)
 		}
 		if err != nil {
-			yield(storage.Unfinished{}, s.wrapError("sweep", prefix, err))
+			yield(storage.Unfinished{}, s.wrapError(ctx, "sweep", prefix, err))
 			return
 		}
 		for _, u := range found {
@@ -49,7 +51,11 @@ func (s *Store) Unfinished(ctx context.Context, prefix string) iter.Seq2[storage
 }
 
 func (s *Store) unfinished(ctx context.Context, prefix string) ([]storage.Unfinished, error) {
-	uploads, err := os.ReadDir(filepath.Join(s.dir, unfinished))
+	if err := s.checkMounted(ctx); err != nil {
+		return nil, err
+	}
+
+	uploads, err := s.readDir(ctx, filepath.Join(s.dir, unfinished))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -58,7 +64,10 @@ func (s *Store) unfinished(ctx context.Context, prefix string) ([]storage.Unfini
 		return nil, err
 	}
 	for _, upload := range uploads {
-		u, err := s.upload(upload.Name())
+		if strings.HasPrefix(upload.Name(), ".") {
+			continue // of a probe
+		}
+		u, err := hang.Ask(ctx, s.fs, func() (storage.Unfinished, error) { return s.upload(upload.Name()) })
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // finished or aborted meanwhile
 		}
@@ -113,10 +122,7 @@ const emptyDir = ".empty"
 
 // emptyDirs returns the empty directories in head whose keys begin with prefix. Head is "", or a key and a slash.
 func (s *Store) emptyDirs(ctx context.Context, head, prefix string) ([]storage.Unfinished, error) {
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
-	}
-	entries, err := os.ReadDir(s.path(head))
+	entries, err := s.readDir(ctx, s.path(head))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil // nothing was stored yet, or a Delete took it meanwhile
 	}
@@ -124,7 +130,7 @@ func (s *Store) emptyDirs(ctx context.Context, head, prefix string) ([]storage.U
 		return nil, err
 	}
 	if len(entries) == 0 && head != prefix && strings.HasPrefix(head, prefix) {
-		info, err := os.Stat(s.path(head))
+		info, err := s.stat(ctx, s.path(head))
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, nil
 		}
@@ -156,36 +162,34 @@ func (s *Store) Abort(ctx context.Context, u storage.Unfinished) error {
 	}
 	if key, isDir := strings.CutSuffix(u.Key, "/"); isDir && u.ID == emptyDir {
 		if err := storage.CheckKey(key); err != nil {
-			return s.wrapError("sweep", u.Key, err)
+			return s.wrapError(ctx, "sweep", u.Key, err)
 		}
-		s.removeEmpty(s.path(key))
+		s.removeEmpty(ctx, s.path(key))
 		return nil
 	}
 	if u.ID == "" || strings.ContainsAny(u.ID, `/\`) || u.ID[0] == '.' {
-		return s.wrapError("sweep", u.Key, fmt.Errorf("%q is not the ID of an unfinished upload", u.ID))
+		return s.wrapError(ctx, "sweep", u.Key, fmt.Errorf("%q is not the ID of an unfinished upload", u.ID))
 	}
-	if err := os.RemoveAll(filepath.Join(s.dir, unfinished, u.ID)); err != nil {
-		return s.wrapError("sweep", u.Key, err)
+	if err := s.removeAll(ctx, filepath.Join(s.dir, unfinished, u.ID)); err != nil {
+		return s.wrapError(ctx, "sweep", u.Key, err)
 	}
 	return nil
 }
 
 // Now implements [storage.Sweeper]: the time that the file system, perhaps on another machine, gives to a new file.
 func (s *Store) Now(ctx context.Context) (time.Time, error) {
-	if ctx.Err() != nil {
-		return time.Time{}, context.Cause(ctx)
+	if err := s.makeRoot(ctx); err != nil {
+		return time.Time{}, s.wrapError(ctx, "ask the clock", "", err)
 	}
-	now, err := s.probe()
+
+	now, err := hang.Ask(ctx, s.fs, s.readClock)
 	if err != nil {
-		return time.Time{}, s.wrapError("ask the clock", "", err)
+		return time.Time{}, s.wrapError(ctx, "ask the clock", "", err)
 	}
 	return now, nil
 }
 
-func (s *Store) probe() (time.Time, error) {
-	if err := s.makeRoot(); err != nil {
-		return time.Time{}, err
-	}
+func (s *Store) readClock() (time.Time, error) {
 	f, err := os.CreateTemp(s.dir, ".clock-")
 	if err != nil {
 		return time.Time{}, err

@@ -70,8 +70,8 @@ func Run(ctx context.Context, cfg *config.Config, known config.Problems, o Optio
 		if !o.Offline && !problems.Within("clusters."+cl.Name) {
 			c := clusterProbe{o.Cluster(cl), cfg, cl, o.Warn}
 			c.warnKeyless(ctx)
-			c.warnSameDirectory()
-			c.warnStoreInMember()
+			c.warnSameDirectory(ctx)
+			c.warnStoreInMember(ctx)
 			if !problems.Within("stores") {
 				c.describeProtection(ctx, o.Say)
 			}

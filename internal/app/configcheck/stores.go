@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/hang"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -57,9 +58,6 @@ func (o Options) probeStore(ctx context.Context, cfg *config.Config, st *config.
 		}
 		return []config.Problem{p}
 	}
-	for _, missing := range cfg.DescribeMissingDisks(st.Name) {
-		o.Warn("%s", missing)
-	}
 	s, err := st.OpenRetrying(ctx)
 	if err != nil {
 		return problem(err)
@@ -71,11 +69,7 @@ func (o Options) probeStore(ctx context.Context, cfg *config.Config, st *config.
 		break
 	}
 	if st.File != nil {
-		if dir := string(st.File.Path); disk.IsInMemory(dir) {
-			o.Warn("store %s is in memory (tmpfs), so a reboot deletes its backups", st.Name)
-		} else if lasting := disk.Lasting(dir); lasting != dir {
-			o.Warn("store %s is behind a link that a reboot or the end of a process removes: write %s", st.Name, lasting)
-		}
+		o.warnFleeting(ctx, st)
 	}
 	if err = storage.Probe(ctx, s); errors.Is(err, storage.ErrDenied) && mayRecord(ctx, cfg, st.Name, s) {
 		o.Warn("these credentials can write records of runs to store %s, but no backups", st.Name)
@@ -85,13 +79,38 @@ func (o Options) probeStore(ctx context.Context, cfg *config.Config, st *config.
 	return nil
 }
 
+// inspectDir returns what inspect finds out about the directory of a store. It returns the zero value if the store is
+// no directory, or if its file system hangs, which probeStore reports.
+func inspectDir[T any](ctx context.Context, st *config.Store, inspect func(dir string) T) (found T) {
+	if st == nil || st.File == nil {
+		return found
+	}
+
+	dir := string(st.File.Path)
+	found, _ = hang.Ask(ctx, hang.In(dir), func() (T, error) { return inspect(dir), nil })
+	return found
+}
+
+// warnFleeting warns of a directory that does not outlast a reboot.
+func (o Options) warnFleeting(ctx context.Context, st *config.Store) {
+	if inspectDir(ctx, st, disk.IsInMemory) {
+		o.Warn("store %s is in memory (tmpfs), so a reboot deletes its backups", st.Name)
+		return
+	}
+
+	if lasting := inspectDir(ctx, st, disk.Lasting); lasting != "" && lasting != string(st.File.Path) {
+		o.Warn("store %s is behind a link that a reboot or the end of a process removes: write %s", st.Name, lasting)
+	}
+}
+
 // warnSameDirectory warns of stores of a cluster that are one directory, through a link or a mount.
-func (c clusterProbe) warnSameDirectory() {
+func (c clusterProbe) warnSameDirectory(ctx context.Context) {
 	dirs := make([]fs.FileInfo, len(c.settings.Stores))
 	for i, name := range c.settings.Stores {
-		if s := c.cfg.Stores[name]; s != nil && s.File != nil {
-			dirs[i], _ = os.Stat(string(s.File.Path)) // probeStore reports the error
-		}
+		dirs[i] = inspectDir(ctx, c.cfg.Stores[name], func(dir string) fs.FileInfo {
+			info, _ := os.Stat(dir) // probeStore reports the error
+			return info
+		})
 		if j := slices.IndexFunc(dirs[:i], func(d fs.FileInfo) bool { return os.SameFile(d, dirs[i]) }); j >= 0 {
 			c.warn("the stores %s and %s of %s are one directory, so its backups have no copy", c.settings.Stores[j],
 				name, c.Name)
@@ -100,17 +119,16 @@ func (c clusterProbe) warnSameDirectory() {
 }
 
 // warnStoreInMember warns of a store in the directories of a member on this machine.
-func (c clusterProbe) warnStoreInMember() {
+func (c clusterProbe) warnStoreInMember(ctx context.Context) {
 	resolve := func(path string) string {
 		resolved, _ := filepath.EvalSymlinks(path) // one that is not there yet is compared by its name
 		return cmp.Or(resolved, path)
 	}
 	for _, name := range c.settings.Stores {
-		s := c.cfg.Stores[name]
+		store := inspectDir(ctx, c.cfg.Stores[name], resolve)
 		for _, m := range c.settings.Members {
 			for _, dir := range []config.HostPath{m.DataDir, m.WALDir} {
-				if s != nil && s.File != nil && m.Host.Local() && dir != "" &&
-					disk.IsInside(resolve(string(s.File.Path)), resolve(string(dir))) {
+				if store != "" && m.Host.Local() && dir != "" && disk.IsInside(store, resolve(string(dir))) {
 					c.warn("store %s is inside %s of member %s, so its backups are lost with that: move it", name, dir, m.Name)
 				}
 			}

@@ -59,20 +59,25 @@ func unescape(path string) string {
 	return cmp.Or(plain, path)
 }
 
-// FindMissing returns an expected mount that would contain dir, and is not mounted. It does not follow links in dir,
-// because a look into a mount can hang, as on NFS.
-func FindMissing(expected []Mount, dir string) (Mount, bool) {
-	isMissing := func(point string) bool {
-		listed, err := IsPoint(point)
-		return err == nil && !listed
-	}
+// Unlisted returns the expected mounts that would contain dir, and whose points are not in the table of the kernel. It
+// looks at no path, so it cannot hang.
+func Unlisted(expected []Mount, dir string) (unlisted []Mount) {
 	for _, m := range expected {
-		if m.Point == "/" || !disk.IsInside(dir, m.Point) || !isMissing(m.Point) {
-			continue
-		}
-		if target, err := filepath.EvalSymlinks(m.Point); err != nil || isMissing(target) {
-			return m, true
+		if m.Point != "/" && disk.IsInside(dir, m.Point) && isUnlisted(m.Point) {
+			unlisted = append(unlisted, m)
 		}
 	}
-	return Mount{}, false
+	return unlisted
+}
+
+// IsMissing reports whether a mount of [Unlisted] is not mounted where its point leads either. It follows links, so it
+// can hang.
+func (m Mount) IsMissing() bool {
+	target, err := filepath.EvalSymlinks(m.Point)
+	return err != nil || isUnlisted(target)
+}
+
+func isUnlisted(point string) bool {
+	listed, err := IsPoint(point)
+	return err == nil && !listed
 }

@@ -21,8 +21,14 @@ func TestFindMissing(t *testing.T) {
 	for dir, want := range map[string]string{
 		empty: empty, empty + "/backups": empty, empty + "-other": "", "/proc/backups": "", link + "/backups": "",
 	} {
-		if m, found := FindMissing(expected, dir); m.Point != want || found != (want != "") {
-			t.Errorf("%s: got %q, %t, want %q", dir, m.Point, found, want)
+		got := ""
+		for _, m := range Unlisted(expected, dir) {
+			if m.IsMissing() {
+				got += m.Point
+			}
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", dir, got, want)
 		}
 	}
 }

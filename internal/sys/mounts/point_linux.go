@@ -1,27 +1,61 @@
 package mounts
 
 import (
-	"bufio"
 	"os"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/requorum/requorum/internal/sys/disk"
 )
+
+// An entry is a mount in the table of the kernel.
+type entry struct{ id, point, fsType string }
+
+// readTable returns the mounts of this process. It looks into none of them.
+func readTable() ([]entry, error) {
+	text, err := os.ReadFile("/proc/self/mountinfo")
+	if err != nil {
+		return nil, err
+	}
+
+	var table []entry
+	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+	for line := range strings.Lines(string(text)) {
+		mount, source, _ := strings.Cut(line, " - ")
+		fsType, _, _ := strings.Cut(source, " ")
+		if fields := strings.Fields(mount); len(fields) > 4 {
+			table = append(table, entry{id: fields[0], point: unescape.Replace(fields[4]), fsType: fsType})
+		}
+	}
+	return table, nil
+}
 
 // IsPoint reports whether something is mounted at path.
 func IsPoint(path string) (bool, error) {
-	f, err := os.Open("/proc/self/mountinfo")
-	if err != nil {
-		return false, err
-	}
-	defer f.Close()
-	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
-	for s := bufio.NewScanner(f); s.Scan(); {
-		if fields := strings.Fields(s.Text()); len(fields) > 4 && unescape.Replace(fields[4]) == path {
-			return true, nil
+	table, err := readTable()
+	return slices.ContainsFunc(table, func(e entry) bool { return e.point == path }), err
+}
+
+// Containing returns the ids of the mounts at path and above it, as far as they are known. It follows no link.
+func Containing(path string) (ids []string) {
+	table, _ := readTable()
+	for _, e := range table {
+		if disk.IsInside(path, e.point) {
+			ids = append(ids, e.id)
 		}
 	}
-	return false, nil
+	return ids
+}
+
+// HasFUSE reports whether a program is known to serve one of the mounted file systems.
+func HasFUSE() bool {
+	table, _ := readTable()
+	return slices.ContainsFunc(table, func(e entry) bool {
+		kind, _, _ := strings.Cut(e.fsType, ".") // as in fuse.sshfs
+		return kind == "fuse" || kind == "fuseblk"
+	})
 }
 
 // IsVisible reports whether path is a mount point that no later mount covers.

@@ -32,3 +32,9 @@ func IsVisible(path string) bool {
 	mounted, err := IsPoint(path)
 	return mounted || err != nil
 }
+
+// Containing returns nothing, because only Linux lists its mounts here.
+func Containing(string) []string { return nil }
+
+// HasFUSE reports false, because only Linux lists its mounts here.
+func HasFUSE() bool { return false }

@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/sys/notice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
@@ -53,7 +54,7 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 	if len(args) == 1 {
 		name = args[0]
 	}
-	env.ReportsDisks = true
+	ctx = notice.Without(ctx, notice.MissingMount) // it is among the results
 	t, err := env.TargetOr(from, name)
 	if err != nil {
 		return err
@@ -63,6 +64,8 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 	}
 	if cli.IsTerminal(safetext.Raw(env.Out)) { // a monitoring system reads the first line, also of both streams
 		wiring.SayAsking(t)
+	} else {
+		ctx = notice.Without(ctx, notice.Waiting)
 	}
 	ctx, end := wiring.WaitOnce(ctx)
 	defer end()

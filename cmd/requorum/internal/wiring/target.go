@@ -88,7 +88,6 @@ func (t *Target) Repository(ctx context.Context) (*repository.Repository, error)
 
 // RepositoryOptions opens the stores of the cluster, and returns them with its keys and signers.
 func (t *Target) RepositoryOptions(ctx context.Context) (repository.Options, error) {
-	warnOfMissingDisks(t)
 	o := repository.Options{Cluster: t.Cluster.Name, Path: t.Cluster.Path, Log: t.Log(),
 		SweepAfter: time.Duration(t.Cluster.SweepAfter), Identities: t.Identities, Trust: t.Cluster.Trust()}
 	o.Trust.AllowUnsigned = t.AllowUnsigned

@@ -1,0 +1,116 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
+)
+
+// besideShare is inPrivate with an etcd, and a configuration with two directories: far, on a share, and then near. The
+// file faults controls the share, see internal/etcdtest/share. ends runs a command that must end with an exit code, and
+// keeps its output as a file with the name of the command. has looks for a text in such a file.
+func besideShare(t *testing.T, script string) command.Result {
+	t.Helper()
+	need.Root(t)
+	if _, err := os.Stat("/dev/fuse"); err != nil {
+		need.Missing(t, "needs FUSE: %v", err)
+	}
+
+	share := filepath.Join(t.TempDir(), "share")
+	command.Run(t, command.Options{Dir: ".."}, "go", "build", "-buildvcs=false", "-ldflags=-s", "-o", share,
+		"./internal/etcdtest/share").Exits(t, command.ExitOK)
+
+	return inPrivate(t, fmt.Sprintf(`mkdir export mnt; %s $PWD/export $PWD/mnt $PWD/faults &
+for i in $(seq 600); do grep -q " $PWD/mnt " /proc/mounts && break; sleep .1; done
+up one 2379; etcd=$!
+requorum init dcs --store mnt/far --store near --unencrypted --spool-dir s --allow-tmpfs-spool
+ends() {
+	code=0; REQUORUM_DETAIL= requorum "${@:2}" >$2 2>&1 || code=$?
+	echo "== ${@:2}: $code"; cat $2; test $code = $1
+}
+has() { tr -s '\n ' ' ' <$1 | grep -q "$2"; }
+silent="no answer came for 15s"
+`, share)+script)
+}
+
+// A mount that hangs is like a silent bucket: each command ends, names it, and uses the other store.
+func TestHungMount(t *testing.T) {
+	t.Parallel()
+	besideShare(t, `echo hang >faults
+ends 3 backup & backup=$!
+ends 3 status --wait 0 & status=$!
+ends 2 config check; wait $backup; wait $status
+has backup "waiting for the file system of $PWD/mnt/far"; has backup "in store2, not encrypted"
+for said in backup status config; do has $said "$silent"; done
+head -1 status | grep ^UNKNOWN`).Exits(t, command.ExitOK)
+}
+
+func TestRepairBesideHungMount(t *testing.T) {
+	need.Tier(t, need.Nightly)
+	t.Parallel()
+	besideShare(t, `echo hang >faults; kill -9 $etcd; wait $etcd || true
+ends 0 repair --yes; has repair "waiting for the file system"; await 2379`).Exits(t, command.ExitOK)
+}
+
+// The upload goes to the other store. A hung write does not keep child processes from starting.
+func TestMountHangsDuringUpload(t *testing.T) {
+	need.Tier(t, need.Nightly)
+	t.Parallel()
+	besideShare(t, `echo hang-write >faults
+REQUORUM_DETAIL= requorum backup >backup 2>&1 & backup=$!
+for i in $(seq 1200); do has backup "in store2, not encrypted" && break; sleep .1; done
+cat backup; has backup "in store2, not encrypted"; has backup "$silent"
+rm faults; wait $backup || test $? = 3; ends 0 backup; ends 0 verify`).Exits(t, command.ExitOK)
+}
+
+// The service takes backups into the other store with no more than a call and a knock blocked, and returns to the mount.
+func TestServiceBesideHungMount(t *testing.T) {
+	need.Tier(t, need.Nightly)
+	t.Parallel()
+	besideShare(t, `requorum serve >served 2>&1 & service=$!
+count() { find $1 -name 'manifest*' | wc -l; }
+backs_up_to() {
+	before=$(count $1)
+	for i in $(seq 60); do kill -USR1 $service; sleep 2; test $(count $1) -gt $before && return; done
+	cat served; false
+}
+blocked() { grep -l request_wait_answer /proc/$service/task/*/wchan | wc -l; }
+for i in $(seq 600); do grep -q listen served && break; sleep .1; done; backs_up_to export/far
+echo hang >faults
+for i in $(seq 600); do grep -q "$silent" served && break; kill -USR1 $service; sleep 1; done
+first=$(blocked); test $first -gt 0
+for round in 1 2 3; do kill -HUP $service; sleep 1; backs_up_to near; done
+test $(blocked) -le $first
+rm faults; backs_up_to export/far; test $(blocked) = 0`).Exits(t, command.ExitOK)
+}
+
+// A sync that takes longer than the wait for a silent store is waited for, because the mount answers.
+func TestSlowMount(t *testing.T) {
+	need.Tier(t, need.Nightly)
+	t.Parallel()
+	besideShare(t, `echo slow >faults; ends 0 backup; has backup "in main, "`).Exits(t, command.ExitOK)
+}
+
+func TestMountWithoutLinks(t *testing.T) {
+	t.Parallel()
+	besideShare(t, `echo no-links >faults; ends 0 backup; has backup "in main, "; ends 0 verify
+echo no-links no-rename >faults; ends 2 config check; has config "can neither link nor rename"
+test -z "$(find export -name '.probe-*')"`).Exits(t, command.ExitOK)
+}
+
+// An empty mount point is refused on each file system of the system, and on any other if fstab has the mount.
+func TestMountPointOnSeparateDisk(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `mount -t tmpfs none /etc; mount -t tmpfs none /var/log; mkdir data; mount -t tmpfs none data
+up one 2379; $init; echo "server:/x $PWD/data/nfs nfs nofail" >/etc/fstab
+for point in /var/log/nfs $PWD/data/nfs; do
+	mkdir $point; sed "s|path: $PWD/b|path: $point/b, mounted: true|" requorum.yaml >mounted.yaml
+	if requorum -c mounted.yaml backup 2>said; then false; fi
+	grep "is the disk mounted" said; test -z "$(ls -A $point)"
+	mount -t tmpfs none $point; requorum -c mounted.yaml backup
+done`).Exits(t, command.ExitOK)
+}

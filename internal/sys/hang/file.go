@@ -1,0 +1,85 @@
+package hang
+
+import (
+	"context"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// A File is an open file in a [Dir]. One goroutine uses it at a time.
+type File struct {
+	// Written is the number of bytes that the kernel may still have to write out. Calls get time for that.
+	Written int64
+
+	dir    *Dir
+	file   *os.File
+	gaveUp error // why a call was not waited for; it may still use the file
+}
+
+// Open is [Ask] for a call that opens a file. The caller must close the file.
+func (d *Dir) Open(ctx context.Context, open func() (*os.File, error)) (*File, error) {
+	file, err := run(ctx, d, finishWithin, open, release)
+	if err != nil {
+		return nil, err
+	}
+	return &File{dir: d, file: file}, nil
+}
+
+// Use is [Ask] for a call on an open file. After a call was given up, all further ones fail in the same way.
+func Use[T any](ctx context.Context, f *File, call func(*os.File) (T, error)) (T, error) {
+	type answer struct {
+		result T
+		err    error
+	}
+
+	var got answer
+	if f.gaveUp == nil {
+		limit := finishWithin + time.Duration(f.Written/slowestRate)*time.Second
+		got, f.gaveUp = run(ctx, f.dir, limit, func() (answer, error) {
+			result, err := call(f.file)
+			return answer{result, err}, nil
+		}, func(answer) {})
+	}
+	if f.gaveUp != nil {
+		return got.result, f.gaveUp
+	}
+
+	return got.result, got.err
+}
+
+// Do is [Use] for a call without a result.
+func (f *File) Do(ctx context.Context, call func(*os.File) error) error {
+	_, err := Use(ctx, f, func(file *os.File) (struct{}, error) { return struct{}{}, call(file) })
+	return err
+}
+
+// Unlimited returns the file itself, for a goroutine that the caller waits for in [File.Do].
+func (f *File) Unlimited() *os.File { return f.file }
+
+// Close closes the file, in the background if it cannot wait.
+func (f *File) Close(ctx context.Context) error {
+	err := f.Do(ctx, (*os.File).Close)
+	if f.gaveUp != nil {
+		go release(f.file)
+	}
+	return err
+}
+
+// release closes a file even if a call on it hangs. Go would keep the descriptor until that call returns. Each child
+// process would inherit it, and hang in exec when it closes the file.
+func release(file *os.File) {
+	defer file.Close()
+
+	null, err := os.Open(os.DevNull)
+	if err != nil {
+		return
+	}
+	defer null.Close()
+
+	if raw, err := file.SyscallConn(); err == nil {
+		// An error means that the file is closed already.
+		_ = raw.Control(func(fd uintptr) { _ = unix.Dup2(int(null.Fd()), int(fd)) })
+	}
+}
