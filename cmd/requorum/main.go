@@ -18,6 +18,7 @@ import (
 	"github.com/requorum/requorum"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/access"
 	"github.com/requorum/requorum/internal/sys/notice"
 	"github.com/requorum/requorum/internal/text/advice"
 )
@@ -26,6 +27,9 @@ func main() {
 	// The same binary serves as the child that opens untrusted database files,
 	// and as an etcd member.
 	requorum.RunChild()
+	if access.RunChild() {
+		return
+	}
 	if version == "" {
 		info, _ := debug.ReadBuildInfo()
 		version = moduleVersion(info)

@@ -40,7 +40,7 @@ func (s *Service) findLockedOut(ctx context.Context, cfg *config.Config) []strin
 // letRead gives a file of findLockedOut, and the directories above it, to root and to the group of the service.
 func (s *Service) letRead(path string) (err error) {
 	for mode := fs.FileMode(0o640); path != filepath.Dir(filepath.Dir(packagedConfig)); mode = 0o750 {
-		err = errors.Join(err, os.Lchown(path, 0, s.gid), os.Chmod(path, mode))
+		err = errors.Join(err, os.Lchown(path, 0, s.user.GID), os.Chmod(path, mode))
 		path = filepath.Dir(path)
 	}
 	return err

@@ -4,18 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"slices"
-	"strconv"
+	"strings"
 	"syscall"
 
+	"github.com/requorum/requorum/internal/app/access"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/sys/disk"
-	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/sys/hang"
+	"github.com/requorum/requorum/internal/sys/users"
 )
 
 // The package creates this directory, this user and this unit for the service.
@@ -34,31 +34,52 @@ func DefaultFile() string {
 }
 
 // A Service is the one that the package has installed.
-type Service struct{ uid, gid int }
+type Service struct{ user users.User }
 
 // ServiceFor returns the service that uses a configuration file, or nil if no service does.
 func ServiceFor(configFile string) *Service {
-	u, err := user.Lookup(serviceUser)
-	if absolute(configFile) != packagedConfig || err != nil || os.Geteuid() != 0 {
+	if absolute(configFile) != packagedConfig || os.Geteuid() != 0 {
 		return nil
 	}
-	uid, uidErr := strconv.Atoi(u.Uid)
-	gid, gidErr := strconv.Atoi(u.Gid)
-	if uidErr != nil || gidErr != nil {
+
+	u, err := users.Lookup(serviceUser)
+	if err != nil {
 		return nil
 	}
-	return &Service{uid, gid}
+	return &Service{u}
+}
+
+// account returns the user of the service with all of its groups, also those that only its unit adds.
+func (s *Service) account(ctx context.Context) (access.User, error) {
+	credential, err := s.user.Credential()
+	if err != nil {
+		return access.User{}, err
+	}
+
+	shown, _ := systemctl(ctx, "show", "--property=SupplementaryGroups") // without systemd, no unit adds any
+	if names, found := strings.CutPrefix(shown, "SupplementaryGroups="); found {
+		for name := range strings.FieldsSeq(names) {
+			gid, err := users.LookupGroup(name)
+			if err != nil {
+				return access.User{}, fmt.Errorf("SupplementaryGroups of %s: %w", serviceUnit, err)
+			}
+			credential.Groups = append(credential.Groups, uint32(gid))
+		}
+	}
+
+	return access.User{Name: serviceUser, Credential: credential}, nil
 }
 
 // CreateDirs creates missing directories for backups and for the spool, so that the service can write there.
 func (s *Service) CreateDirs(cfg *config.Config, cl *config.Cluster) error {
+	ctx := context.Background() // each step has a limit
+	account, err := s.account(ctx)
+	if err != nil {
+		return err
+	}
+
 	for _, dir := range directories(cfg, cl) {
-		err := os.Mkdir(dir, 0o700)
-		if err == nil {
-			err = os.Chown(dir, s.uid, s.gid)
-		}
-		// The backup names a missing parent.
-		if err != nil && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist) {
+		if err := account.Create(ctx, dir); err != nil {
 			return fmt.Errorf("create a directory for the service: %w", err)
 		}
 	}
@@ -76,27 +97,40 @@ func (s *Service) findObstacle(ctx context.Context, cfg *config.Config, cl *conf
 	if err := refuseDockerAddress(ctx, cl); err != nil {
 		return err
 	}
+
+	account, err := s.account(ctx)
+	if err != nil {
+		return err
+	}
 	for _, dir := range directories(cfg, cl) {
-		if isHidden(dir) || isBelow(dir, "/usr", "/boot", "/etc") {
-			return fmt.Errorf("its unit lets it write nothing to %s: name a directory in /srv, /mnt or /var/lib in %s",
-				dir, cfg.File)
+		isProtected, err := hang.Ask(ctx, hang.In(dir.Path), func() (bool, error) {
+			return isHidden(dir.Path) || isBelow(dir.Path, "/usr", "/boot", "/etc"), nil
+		})
+		if err != nil {
+			return err
 		}
-		if !s.test(ctx, "-w", dir) {
-			return fmt.Errorf("it cannot write to %s: %s", dir, safetext.Command("chown", "-R", serviceUser+":", dir))
+		if isProtected {
+			return fmt.Errorf("its unit lets it write nothing to %s: name a directory in /srv, /mnt or /var/lib in %s",
+				dir.Path, cfg.File)
+		}
+
+		if err := account.Try(ctx, dir); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
+// canRead reports whether the service can read a file. It asks test(1), as the user of the service.
 func (s *Service) canRead(ctx context.Context, path string) bool {
-	return !isHidden(path) && s.test(ctx, "-r", path)
-}
+	account, err := s.account(ctx)
+	if err != nil || isHidden(path) {
+		return false
+	}
 
-// test runs test(1) as the user of the service.
-func (s *Service) test(ctx context.Context, condition, path string) bool {
-	cmd := exec.CommandContext(ctx, "test", condition, path)
+	cmd := exec.CommandContext(ctx, "test", "-r", path)
 	cmd.Dir = "/"
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(s.uid), Gid: uint32(s.gid)}}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: account.Credential}
 	return cmd.Run() == nil
 }
 
@@ -114,11 +148,11 @@ func isBelow(path string, dirs ...string) bool {
 }
 
 // directories returns the spool, and those stores of a cluster that are directories.
-func directories(cfg *config.Config, cl *config.Cluster) []string {
-	dirs := []string{string(cfg.SpoolDir)}
+func directories(cfg *config.Config, cl *config.Cluster) []access.Dir {
+	dirs := []access.Dir{{Path: string(cfg.SpoolDir)}}
 	for _, name := range cl.Stores {
 		if store := cfg.Stores[name].File; store != nil {
-			dirs = append(dirs, string(store.Path))
+			dirs = append(dirs, access.Dir{Path: string(store.Path), Mounted: store.Mounted, Cluster: cl.Path})
 		}
 	}
 	return dirs

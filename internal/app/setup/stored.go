@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/sys/hang"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
@@ -82,7 +83,10 @@ func findMovedDirectory(recovered, found *config.Config) *config.Store {
 	if old == nil || old.File.Mounted || onlyDirectory(found) == nil {
 		return nil
 	}
-	if _, err := os.Lstat(string(old.File.Path)); !errors.Is(err, fs.ErrNotExist) {
+
+	dir := string(old.File.Path)
+	_, err := hang.Ask(context.Background(), hang.In(dir), func() (fs.FileInfo, error) { return os.Lstat(dir) })
+	if !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return old
