@@ -55,6 +55,9 @@ func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []c
 		s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
 		alerts = []advice.Sentence{advice.Text("a new history has begun without a restore: " + h.Line.Reason)}
 	}
+	if s.newLine && h.Fork != nil && h.WentBack == "" { // the second writer explains the new line
+		return []advice.Sentence{advice.Ending(h.Fork.String()+"; see ", "check", r.Cluster)}
+	}
 	if s.newLine && h.WentBack == "" && identity.BeganEmpty(s.usable[0]) {
 		if missing := r.describeMissing(ctx, s.revision); missing != "" {
 			s.line.Empty = true

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"strings"
 	"time"
 )
 
@@ -12,6 +13,7 @@ type fixedStory struct {
 	name       string
 	members    int
 	hasCapture bool
+	needsRoot  bool // to give a machine its own host name
 	do         func(*site)
 }
 
@@ -83,6 +85,16 @@ var fixedStories = map[int]fixedStory{
 	// A second writer is seen.
 	30010: {name: "a clone writes more", members: 1, hasCapture: true, do: func(s *site) { s.loseAfterClone(1, 4) }},
 	30011: {name: "a clone writes less", members: 1, hasCapture: true, do: func(s *site) { s.loseAfterClone(4, 1) }},
+	30012: {name: "a clone only takes a backup", members: 1, needsRoot: true, do: func(s *site) {
+		s.backUpClone()
+		s.loseBesideClone()
+	}},
+	30013: {name: "the original takes a backup after its clone", members: 1, needsRoot: true, do: func(s *site) {
+		s.backUpClone()
+		s.write(2)
+		s.run("backup", "dcs")
+		s.loseBesideClone()
+	}},
 }
 
 // giveUpMissedWrites follows the writes that a restore did not see, through the retention to their acknowledgement.
@@ -149,6 +161,33 @@ func (s *site) workAfterCleanUp() {
 		s.violate(5, "an acknowledged deletion stops a restore", "")
 		return
 	}
+	s.checkServes(want)
+}
+
+// backUpClone lets a copy of the machine, with its own name and without capture, write and take a backup.
+func (s *site) backUpClone() {
+	s.unusual = true
+	clone := s.bootClone()
+	clone.hostname = "staging"
+	clone.write(6)
+	clone.run("backup", "dcs")
+	clone.lose(clone.Members...)
+}
+
+// loseBesideClone stops etcd, and then loses its disk, while the store has the backups of two machines.
+func (s *site) loseBesideClone() {
+	want := s.current().last().state
+	verdict := s.run("check", "dcs", "--wait", "0", "-o", "json").Stdout
+	if !strings.Contains(verdict, "two_writers") || strings.Contains(verdict, "went_back") {
+		s.violate(4, "check does not name a clone that has stored a backup", "")
+	}
+
+	s.crash(s.Members...)
+	s.run("repair", "dcs", "--yes")
+	s.checkServes(want)
+
+	s.lose(s.Members...)
+	s.insist("repair", "dcs", "--yes")
 	s.checkServes(want)
 }
 

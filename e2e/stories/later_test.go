@@ -135,12 +135,7 @@ func (s *site) runClone(ownWrites, clonedWrites int) {
 	s.deletePrefix("/locks/")
 	s.captureDuring(func() { s.write(1) })
 
-	clone := s.addSite(cloneName, 1)
-	clone.lose(clone.Members...)
-	s.copyDir(s.Members[0].DataDir, clone.Members[0].DataDir)
-	s.copyDir(s.home+"/spool", clone.home+"/spool")
-	clone.boot(clone.Members...)
-
+	clone := s.bootClone()
 	s.captureDuring(func() {
 		s.note("first=$paused")
 		clone.captureDuring(func() {
@@ -150,6 +145,16 @@ func (s *site) runClone(ownWrites, clonedWrites int) {
 		s.note("paused=$first")
 	})
 	clone.lose(clone.Members...)
+}
+
+// bootClone starts a copy of the machine, with its data dir, spool and stores.
+func (s *site) bootClone() *site {
+	clone := s.addSite(cloneName, 1)
+	clone.lose(clone.Members...)
+	s.copyDir(s.Members[0].DataDir, clone.Members[0].DataDir)
+	s.copyDir(s.home+"/spool", clone.home+"/spool")
+	clone.boot(clone.Members...)
+	return clone
 }
 
 // captureDuring runs serve while clients write, and stops it when the first store has their last revision.

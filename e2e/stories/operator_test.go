@@ -163,6 +163,10 @@ func (s *site) start(c *call) *call {
 	case c.pause != "" && !c.isTimed():
 		s.must(os.WriteFile(filepath.Join(s.dir, "barrier-"+c.pause), nil, 0o600))
 	}
+	if s.hostname != "" {
+		s.note("# the next command runs under the host name %s", s.hostname)
+		options.Through = append(options.Through, "unshare", "-u", "sh", "-c", `hostname "$0" && exec "$@"`, s.hostname)
+	}
 	if c.name() == "backup" {
 		s.note("touch backup-%d", len(s.backupStarts))
 		s.backupStarts = append(s.backupStarts, time.Now())

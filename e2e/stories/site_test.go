@@ -19,6 +19,7 @@ type site struct {
 	*story
 	*etcdtest.Cluster
 	name, home string
+	hostname   string // of its machine; "" for that of this machine
 	members    string // their part of the configuration
 	histories  []*history
 	server     *etcdtest.Member // a member that serves with a quorum; nil if the cluster does not serve

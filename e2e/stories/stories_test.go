@@ -45,6 +45,10 @@ func TestStories(t *testing.T) {
 	t.Cleanup(func() { fmt.Print(summary(len(seeds), found)) })
 	for _, seed := range seeds {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
+			if fixedStories[seed].needsRoot {
+				need.Root(t)
+			}
+
 			t.Parallel()
 			s := play(t, seed, nil)
 			if len(s.violations) == 0 {

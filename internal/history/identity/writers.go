@@ -16,12 +16,28 @@ import (
 const forkPatience = 4 * time.Second
 
 // findFork returns the evidence of a second writer, or nil. It makes no request for a cluster that continues its
-// backups, unless the names of its changes are suspect.
+// backups, unless the names of its changes are suspect, or its line began with a break.
 func (c comparison) findFork(ctx context.Context, f historyFacts, v verdict) *changes.Fork {
 	ctx, cancel := context.WithTimeout(ctx, forkPatience)
 	defer cancel()
 	current, _ := catalog.Current(c.Lines)
 
+	fork := c.findForkOfChanges(ctx, f, v, current)
+	beganWithBreak := f.line.Run == "" && f.line.Parent != ""
+	if fork != nil || (v == continues && !beganWithBreak) {
+		return fork
+	}
+
+	// If the cluster has what the other machine has stored, its member was only moved there.
+	fork = c.FindClone(ctx, current.Line)
+	if fork != nil && fork.IsOneSided && !v.wentBack() {
+		return nil
+	}
+	return fork
+}
+
+func (c comparison) findForkOfChanges(ctx context.Context, f historyFacts, v verdict,
+	current catalog.Line) *changes.Fork {
 	switch {
 	case len(f.captured.Streams) == 0:
 	case v != continues:
@@ -51,6 +67,6 @@ func (h Continuity) SoleLine(lines []catalog.Line) catalog.Line {
 	}
 
 	line, _ := lineFor(lines, beyond, h.seen)
-	line.Sole, line.Reason = true, "a person has chosen this cluster, after two machines had stored different changes"
+	line.Sole, line.Reason = true, "a person has chosen this cluster, after two machines had stored different data"
 	return line
 }

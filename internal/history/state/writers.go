@@ -5,9 +5,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
@@ -37,15 +39,19 @@ func (f *Finder) FindFork(ctx context.Context) *changes.Fork {
 
 // findForkAround returns the evidence of a second writer beside a line, near a backup or after it; or nil.
 func (f *Finder) findForkAround(ctx context.Context, b catalog.Snapshot, line string) *changes.Fork {
-	if len(f.Captured(ctx, b.Revision).Streams) == 0 {
-		return nil
+	fork, isKnown := f.forks[b.ID+line]
+	if isKnown {
+		return fork
 	}
 
-	fork, isKnown := f.forks[b.ID+line]
-	if !isKnown {
+	if len(f.Captured(ctx, b.Revision).Streams) > 0 {
 		fork = f.Captured(ctx, changes.SearchedFrom(b, f.Snaps)).FindRival(ctx, line, f.Snaps)
-		f.forks = map[string]*changes.Fork{b.ID + line: fork}
 	}
+	if fork == nil {
+		fork = identity.History{Backups: f.Backups, Lines: f.Lines, Snaps: f.Snaps}.FindClone(ctx, line)
+	}
+
+	f.forks = map[string]*changes.Fork{b.ID + line: fork}
 	return fork
 }
 
@@ -59,6 +65,10 @@ func (f *Finder) refuseTwoWriters(ctx context.Context, r Request, ref Ref, p Poi
 	fork := f.findForkAround(ctx, p.Backup, p.Line)
 	if fork == nil || p.Revision <= fork.Shared {
 		return nil
+	}
+
+	if len(fork.Sides) > 0 {
+		return refuseTwoMachines(fork, ref, p)
 	}
 
 	sides, err := f.findSides(ctx, fork, p.Line)
@@ -78,7 +88,37 @@ func (f *Finder) refuseTwoWriters(ctx context.Context, r Request, ref Ref, p Poi
 	default:
 		choices = append(choices, f.offerShared(fork).OnlyIf("no other choice is of this cluster"))
 	}
+	return newWritersError(fork, choices)
+}
 
+// refuseTwoMachines is [Finder.refuseTwoWriters] for a fork of backups, each of which is of one history.
+func refuseTwoMachines(fork *changes.Fork, ref Ref, p Point) error {
+	namesBackup := ref.Name != "" && strings.HasPrefix(p.ID, ref.Name)
+	if namesBackup {
+		return nil
+	}
+
+	var choices []advice.Choice
+	for _, s := range fork.Sides {
+		machine := s.Machine
+		if s.IsHere {
+			machine += thisMachine
+		}
+
+		revision := min(s.Revision, cmp.Or(ref.Revision, s.Revision))
+		at := changes.RefAt(s.Backup.ID, revision)
+		if revision == s.Backup.Revision {
+			at = s.Backup.ID
+		}
+
+		choices = append(choices, advice.Repeat(advice.At(at)).OnlyIf(machine+hasBackedUp).
+			Keeping(fmt.Sprintf("what %s has stored, up to revision %d", machine, revision)).
+			Losing(advice.WritesAfter(revision)+onlyOtherHistory))
+	}
+	return newWritersError(fork, choices)
+}
+
+func newWritersError(fork *changes.Fork, choices []advice.Choice) error {
 	refusal := agents.Refusal{What: fork.String(), Risk: "this cluster gets the keys of the other one, and loses its own"}
 	return &WritersError{Refusal: refusal.Offering(choices...), Fork: fork}
 }
@@ -88,6 +128,9 @@ const (
 	thisMachine = " (this machine)"
 	hasBackedUp = " has backed up this cluster"
 )
+
+// onlyOtherHistory ends the loss of a choice.
+const onlyOtherHistory = ", and what only the other history has"
 
 // offerShared returns the choice of the last state that is not in dispute.
 func (f *Finder) offerShared(fork *changes.Fork) advice.Choice {
@@ -173,7 +216,7 @@ func (f *Finder) offerSide(ctx context.Context, fork *changes.Fork, s side, unti
 		kept += " of " + at.Format(time.RFC3339)
 	}
 	return advice.Repeat(advice.At(ref)).OnlyIf(machine + hasBackedUp).Keeping(kept).
-		Losing(advice.WritesAfter(revision) + ", and what only the other history has")
+		Losing(advice.WritesAfter(revision) + onlyOtherHistory)
 }
 
 // machineOf returns the name of the machine that has taken a backup, or "". The backup can be zero.

@@ -53,5 +53,9 @@ func (t Target) acceptAsSole(ctx context.Context, repo *repository.Repository, i
 	}
 
 	result, err := t.confirm(ctx, repo, line)
-	return result + "; it begins with what runs now. Restart requorum serve, so that it takes a backup at once", err
+	next := "Take a backup now"
+	if t.Capture > 0 {
+		next = "Restart requorum serve, so that it takes a backup at once"
+	}
+	return result + "; it begins with what runs now. " + next, err
 }

@@ -13,7 +13,7 @@ import (
 
 // This file finds a second writer: a machine that stores another history with the same cluster id.
 
-// A Fork is the evidence that two clusters store their changes under one name.
+// A Fork is the evidence that two clusters store their changes or backups under one name.
 type Fork struct {
 	Line      string // for which it was found
 	ClusterID string
@@ -26,6 +26,16 @@ type Fork struct {
 	Reached int64
 	// IsOneSided reports that only the second of Machines has stored changes after Shared. The first is this one.
 	IsOneSided bool
+	// Sides are set if only backups show the fork. Those of the first machine come first, and Base is the best of them.
+	Sides []Side
+}
+
+// A Side is the end of a history that one machine has backed up.
+type Side struct {
+	Machine  string
+	IsHere   bool // it is this machine
+	Backup   catalog.Snapshot
+	Revision int64 // of Backup, or of the changes that were captured after it
 }
 
 // String describes the fork for a person. The words stay while both machines continue to write.
@@ -40,7 +50,12 @@ func (f *Fork) String() string {
 	case first == second:
 		who = "two machines with the name " + first
 	}
-	return who + " have stored different changes as those of this cluster; one may be a clone of the other"
+
+	what := "changes"
+	if len(f.Sides) > 0 {
+		what = "backups"
+	}
+	return who + " have stored different " + what + " as those of this cluster; one may be a clone of the other"
 }
 
 // An overlap is two objects with a revision in common.

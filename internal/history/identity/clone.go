@@ -1,0 +1,204 @@
+package identity
+
+import (
+	"context"
+	"os"
+	"slices"
+
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/sys/loopback"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// This file finds a second writer by backups alone.
+//
+// Several machines may back up one cluster, so another name is no evidence. But a member runs on one machine. If two
+// machines have each found it at their own loopback address, one of them has a copy.
+
+// The search reads the last backups of the last lines of a cluster id. Two writers open a line with almost each backup.
+const (
+	searchedLines   = 4
+	searchedBackups = 24 // of each line
+)
+
+// A sighting is a backup of a member that ran on the machine which took the backup.
+type sighting struct {
+	catalog.Snapshot
+	machine, member string
+	hash            uint32
+}
+
+// FindClone returns the fork that the backups with the cluster id of a line show, or nil. What cannot be read is no
+// evidence.
+func (h History) FindClone(ctx context.Context, line string) *changes.Fork {
+	i := slices.IndexFunc(h.Lines, func(l catalog.Line) bool { return l.Line == line })
+	if i < 0 {
+		return nil
+	}
+
+	here, _ := os.Hostname() // without it, the search is that of any other machine
+	here = safetext.Line(here)
+	fork := judgeSightings(h.readSightings(ctx, h.Lines[i].ClusterID, here), here, h.Lines)
+	if fork == nil {
+		return nil
+	}
+	fork.Line, fork.ClusterID = line, h.Lines[i].ClusterID
+
+	if own := &fork.Sides[0]; own.IsHere {
+		own.Revision = changes.Of(h.Backups).WithQueue().List(ctx, h.Lines, own.Revision).Reach(own.Backup).Revision
+		fork.Reached = own.Revision
+	}
+	return fork
+}
+
+// readSightings returns the sightings since a person has last chosen between two writers, the oldest first. It reads
+// one manifest of each line, and returns nothing if no other machine has ended a line.
+func (h History) readSightings(ctx context.Context, clusterID, here string) (found []sighting) {
+	var timelines []catalog.Timeline
+	for _, l := range slices.Backward(h.Lines) {
+		if l.ClusterID != clusterID || l.Source == catalog.LineImport {
+			continue
+		}
+
+		t := catalog.NewTimeline([]catalog.Line{{Line: l.Line}}, h.Snaps)
+		if len(t) > 0 {
+			timelines = append(timelines, t[max(0, len(t)-searchedBackups):])
+		}
+		if l.Sole || len(timelines) == searchedLines {
+			break
+		}
+	}
+
+	endsElsewhere := func(t catalog.Timeline) bool {
+		s, isLocal := h.readSighting(ctx, t[len(t)-1])
+		return isLocal && s.machine != here
+	}
+	if !slices.ContainsFunc(timelines, endsElsewhere) {
+		return nil
+	}
+
+	slices.Reverse(timelines) // within one second, the order of the lines counts
+	for _, b := range slices.Concat(timelines...) {
+		s, isLocal := h.readSighting(ctx, b)
+		if isLocal {
+			found = append(found, s)
+		}
+	}
+	slices.SortStableFunc(found, func(a, b sighting) int { return a.Time.Compare(b.Time) })
+	return found
+}
+
+func (h History) readSighting(ctx context.Context, b catalog.Snapshot) (s sighting, isLocal bool) {
+	m, err := h.Backups.Manifest(ctx, b)
+	if err != nil || !isOfLocalMember(m) {
+		return s, false
+	}
+	return sighting{Snapshot: b, machine: safetext.Line(m.Host), member: m.Member.ID, hash: m.HashKV.Hash}, true
+}
+
+// isOfLocalMember reports whether a backup shows on which machine its member ran.
+func isOfLocalMember(m catalog.Manifest) bool {
+	if m.Source != catalog.SourceLive || m.Host == "" || m.Member == nil || !loopback.URL(m.Member.Endpoint) {
+		return false
+	}
+
+	// Members that share one loopback interface run in containers, which have their own names.
+	sharesInterface := func(peer catalog.Member) bool {
+		return peer.ID != m.Member.ID && slices.ContainsFunc(peer.PeerURLs, loopback.URL)
+	}
+	return !slices.ContainsFunc(m.Members, sharesInterface)
+}
+
+// judgeSightings returns the fork that sightings show to the machine with the name here, or nil. They are sorted by
+// time. The fork lacks its line and cluster id.
+func judgeSightings(all []sighting, here string, lines []catalog.Line) *changes.Fork {
+	isHere := func(s sighting) bool { return s.machine == here }
+	hasBackedUp := slices.ContainsFunc(all, isHere)
+
+	for i, first := range all {
+		isRepeated := slices.ContainsFunc(all[:i], func(s sighting) bool {
+			return s.member == first.member && s.machine == first.machine
+		})
+		if isRepeated || (hasBackedUp && !isHere(first)) {
+			continue
+		}
+
+		for _, second := range all[i+1:] {
+			if second.member != first.member || second.machine == first.machine {
+				continue
+			}
+
+			pair := slices.DeleteFunc(slices.Clone(all[i:]), func(s sighting) bool {
+				return s.member != first.member || (s.machine != first.machine && s.machine != second.machine)
+			})
+			fork := judgePair(pair, isHere(first), lines)
+			if fork != nil {
+				return fork
+			}
+		}
+	}
+	return nil
+}
+
+// judgePair judges the sightings of one member on two machines. isHere means that the machine of the first sighting is
+// this one.
+func judgePair(pair []sighting, isHere bool, lines []catalog.Line) *changes.Fork {
+	var own, other []sighting
+	hasReturned, hasContinuedOther := false, false
+	for _, s := range pair {
+		if s.machine != pair[0].machine {
+			other = append(other, s)
+			continue
+		}
+
+		if len(other) > 0 {
+			before, theirs := own[len(own)-1], other[len(other)-1]
+			hasReturned = true
+			hasContinuedOther = hasContinuedOther || (theirs.Line == s.Line && theirs.Revision > before.Revision)
+		}
+		own = append(own, s)
+	}
+
+	last, theirs := own[len(own)-1], other[len(other)-1]
+	isSameState := last.Revision == theirs.Revision && last.hash == theirs.hash
+	hasBreak := last.Line != theirs.Line
+	isOtherLatest := pair[len(pair)-1].machine == theirs.machine
+
+	// If this machine has had the other one's writes, both reach one cluster through a proxy. A member may also have
+	// moved, unless its first machine has seen it again, or is the one that asks.
+	isTwoSided := hasBreak && (hasReturned || isHere)
+	isOneSided := !hasBreak && isHere && isOtherLatest
+	if isSameState || hasContinuedOther || (!isTwoSided && !isOneSided) {
+		return nil
+	}
+
+	best := findFullest(own, lines)
+	fork := &changes.Fork{Machines: [2]string{best.machine, theirs.machine}, Base: best.Snapshot, Reached: best.Revision,
+		IsOneSided: isOneSided, Sides: []changes.Side{best.side(isHere)}}
+	if last.Line != best.Line {
+		fork.Sides = append(fork.Sides, last.side(isHere))
+	}
+	fork.Sides = append(fork.Sides, theirs.side(false))
+
+	if !isHere {
+		fork.Reached = min(best.Revision, theirs.Revision)
+	}
+	return fork
+}
+
+// findFullest returns the last sighting of one machine from before its cluster went back, unless a person has accepted
+// that.
+func findFullest(own []sighting, lines []catalog.Line) (best sighting) {
+	for _, s := range own {
+		isAccepted := slices.ContainsFunc(lines, func(l catalog.Line) bool { return l.Line == s.Line && l.Accepted })
+		if s.Revision >= best.Revision || isAccepted {
+			best = s
+		}
+	}
+	return best
+}
+
+func (s sighting) side(isHere bool) changes.Side {
+	return changes.Side{Machine: s.machine, IsHere: isHere, Backup: s.Snapshot, Revision: s.Revision}
+}
