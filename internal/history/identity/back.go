@@ -55,7 +55,11 @@ func (h Continuity) OfferRestore(name string) advice.Choice {
 
 // OfferAccept returns the choice to confirm that the cluster with this name went back on purpose.
 func (h Continuity) OfferAccept(name string) advice.Choice {
-	return advice.Run("lines accept", name, h.Line.Line).Keeping("what runs now")
+	accept := advice.Run("lines accept", name, h.Line.Line).Keeping("what runs now")
+	if h.Backup.ID == "" || h.Fork != nil {
+		return accept.Losing("what only the backups have")
+	}
+	return accept.Losing("what only backup " + changes.RefUpTo(h.Backup, h.Reached) + " has")
 }
 
 // RequireLines returns an error if there are backups, but no store has the object of any line.

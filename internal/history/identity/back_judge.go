@@ -143,8 +143,14 @@ func judgeReturn(f historyFacts) verdict {
 	}
 
 	// The keys of the backup are back. What came after the backup must be back, too.
-	if f.hasCaptured() && f.ask.compareCaptured() != cluster.Equal {
-		return mayLackCaptured
+	if f.hasCaptured() {
+		captured := f.ask.compareCaptured()
+		if captured == cluster.Different {
+			return otherData
+		}
+		if captured == cluster.Incomparable {
+			return mayLackCaptured
+		}
 	}
 	if f.ask.isLaterBackupLost() {
 		return mayLackLostBackup

@@ -229,6 +229,8 @@ func TestJudgeHistory(t *testing.T) {
 		{"a recorded line without a fall", events{inLine(catalog.Line{FirstRevision: 100})}, continues, "l2"},
 		{"back with the captured changes", events{wasEmpty, capturedUpTo(150, cluster.Equal)}, returned, opened},
 		{"back with unread changes", events{wasEmpty, capturedUpTo(150, cluster.Incomparable)}, mayLackCaptured, "l2"},
+		{"past the captured changes by other writes", events{wasEmpty, capturedUpTo(150, cluster.Different)}, otherData,
+			"l2"},
 		{"back, but a later backup is lost", events{wasEmpty, laterBackupLost}, mayLackLostBackup, "l2"},
 		{"back, but there is a later backup", events{wasEmpty, laterBackup}, unprovenReturn, "l2"},
 		{"back, but with users", events{wasEmpty, usersInBackup, usersInCluster}, unprovenReturn, "l2"},

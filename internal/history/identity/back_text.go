@@ -25,7 +25,7 @@ func (f historyFacts) describeWentBack(v verdict, line catalog.Line) string {
 
 // describeLack returns what shows that the cluster went back.
 func (f historyFacts) describeLack(v verdict) string {
-	const ifOwnDisk = " (if you have put its own disk back, keep what runs now)"
+	const ifOwnDisk = " (keep what runs now only if its last disk is back, and no older copy of it)"
 
 	switch v {
 	case lowerRevision:
