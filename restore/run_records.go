@@ -32,7 +32,7 @@ func (x recorder) firstBackup(ctx context.Context) (string, error) {
 		x.Progress.Say("etcd and all agents are back; the first backup follows")
 	}
 	if err := x.openLine(ctx); err != nil {
-		x.partly = append(x.partly, omit("other", "the new line could not be opened in every store: %v", err))
+		x.partly = append(x.partly, omit("store", "the new line could not be opened in every store: %v", err))
 	}
 	id, err := x.Backup(ctx, x.plan.Run)
 	if cause := context.Cause(ctx); cause != nil {
@@ -117,7 +117,7 @@ func (x recorder) lineReason() string {
 func (x recorder) writeRecord(ctx context.Context) {
 	report := x.reporter().report(nil)
 	if err := x.Repository.Record(ctx, x.runRecord(report, "")); err != nil {
-		x.partly = append(x.partly, omit("other", "the record of this run could not be written to every store: %v", err))
+		x.partly = append(x.partly, omit("store", "the record of this run could not be written to every store: %v", err))
 	}
 }
 
@@ -125,7 +125,7 @@ func (x recorder) writeRecord(ctx context.Context) {
 func (x recorder) end(ctx context.Context) error {
 	x.writeRecord(ctx)
 	if err := x.releaseHolds(ctx, x.plan.Run); err != nil {
-		x.partly = append(x.partly, omit("other", "a hold could not be released in every store: %v", err))
+		x.partly = append(x.partly, omit("store", "a hold could not be released in every store: %v", err))
 	}
 	x.releaseEarlierHolds(ctx)
 	if err := x.spool.remove(x.plan.Run); err != nil {

@@ -46,7 +46,7 @@ type Report struct {
 	Unrecorded string `json:"unrecorded,omitempty"`
 	// What was not done beside a proven restore; also among Notes.
 	Partly []string `json:"partly,omitempty"`
-	// PartlyKinds has the kind of each entry of Partly: "left_out", "no_first_backup", "down" or "other".
+	// PartlyKinds has the kind of each entry of Partly: "left_out", "no_first_backup", "down", "store" or "other".
 	PartlyKinds []string  `json:"partly_kinds,omitempty"`
 	Notes       []string  `json:"notes,omitempty"`
 	Error       string    `json:"error,omitempty"`

@@ -18,9 +18,10 @@ type omissionKind string
 
 // Values of [restore.Report].PartlyKinds. Only an acknowledgement ends an omission of another kind.
 const (
-	membersLeftOut omissionKind = "left_out" // those of Report.Without
-	noFirstBackup  omissionKind = "no_first_backup"
-	leftDown       omissionKind = "down" // only a serving cluster has a later backup
+	membersLeftOut  omissionKind = "left_out" // those of Report.Without
+	noFirstBackup   omissionKind = "no_first_backup"
+	leftDown        omissionKind = "down"  // only a serving cluster has a later backup
+	notInEveryStore omissionKind = "store" // a line, a record or the end of a hold
 )
 
 // readOmissions decodes [restore.Report].Partly. Records of earlier versions have sentences without kinds, and the

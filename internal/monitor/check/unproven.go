@@ -60,10 +60,17 @@ func DescribeUnproven(r catalog.Run, others []catalog.Run, backups []catalog.Sna
 			open = append(open, DescribeVerdict(v))
 		}
 	}
+
+	// What a single store lacks is a problem of that store, for as long as it lasts.
+	hasFirstBackup := report.Backup != "" && slices.ContainsFunc(backups, func(s catalog.Snapshot) bool {
+		return s.ID == report.Backup && !s.Failed()
+	})
 	for _, o := range readOmissions(report) {
+		isOfStores := o.kind == noFirstBackup || o.kind == notInEveryStore
 		switch {
+		case isOfStores && hasFirstBackup:
 		case o.kind == membersLeftOut && areReplaced(report.Without, r, others):
-		case (o.kind == noFirstBackup || o.kind == leftDown) && hasBackupSince(r.Ended, backups):
+		case (isOfStores || o.kind == leftDown) && hasBackupSince(r.Ended, backups):
 		default:
 			open = append(open, o.what)
 		}
