@@ -54,7 +54,7 @@ func (ar *archive) checkStores(history *storedHistory) (checks []Check, doubts [
 			if missing != "" {
 				doubts = append(doubts, fmt.Sprintf("store %s does not answer, and %s is in no other", s.Name, missing))
 			}
-		case s.State == holdings.Empty:
+		case s.State == holdings.Empty, s.State == holdings.New:
 			warn("store %s is empty (is it mounted, with the right path or bucket?)", s.Name)
 			if missing != "" {
 				doubts = append(doubts, fmt.Sprintf("store %s is empty, and %s is in no other", s.Name, missing))

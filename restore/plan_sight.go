@@ -5,6 +5,7 @@ import (
 
 	"github.com/requorum/requorum/internal/history/holdings"
 	"github.com/requorum/requorum/internal/history/missed"
+	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -16,7 +17,7 @@ func (ar *archive) describeSight(history *storedHistory, plan *Plan) *catalog.Si
 
 	stores := ar.holdings(history)
 	unseen := slices.Concat(stores.Names(holdings.Unreachable), stores.Names(holdings.Obscured),
-		stores.Names(holdings.Empty))
+		stores.Names(holdings.Empty), stores.Names(holdings.New))
 	if len(unseen) == 0 && history.captured.Err != nil {
 		unseen = stores.Names(holdings.Known)
 	}
@@ -27,6 +28,11 @@ func (ar *archive) describeSight(history *storedHistory, plan *Plan) *catalog.Si
 	sight := &catalog.Sight{Unseen: unseen, Reached: map[string]int64{}}
 	for line, end := range missed.Ends(history.snaps, history.captured) {
 		sight.Reached[line] = end.Revision
+	}
+
+	// The person who brings a file, or starts without data, expects no backups in the stores.
+	if plan.Source.Kind == "survivor" || plan.Source.Kind == state.KindStore {
+		sight.Empty = stores.MayBeUnmounted()
 	}
 	if plan.LastServed.Kind == MomentServing {
 		sight.Served = plan.LastServed.Time
@@ -39,7 +45,11 @@ func (p *Plan) sightOfLine() *catalog.Sight {
 	// If the source is the disk of a restore that no store has recorded, the doubt about that restore passes on.
 	isUnrecorded := p.Source.Kind == "survivor" && p.Source.Line == "" && p.Source.Revision >= catalog.RestoreRaise
 	if isUnrecorded && p.Elsewhere == "" {
-		return &catalog.Sight{Source: p.Source.Revision}
+		sight := &catalog.Sight{Source: p.Source.Revision}
+		if p.Sight != nil {
+			sight.Empty = p.Sight.Empty
+		}
+		return sight
 	}
 	if p.Sight == nil {
 		return nil

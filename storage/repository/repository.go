@@ -70,6 +70,9 @@ type Options struct {
 
 	Trust trust.Settings // for requorum's own packages
 	Queue changes.Queue  // the same
+
+	// Buckets are the names of the stores that are no directories, and so cannot be the mount point of a missing disk.
+	Buckets []string
 }
 
 // Repository contains the backups of one cluster. Several goroutines and several processes can use it at once.
@@ -85,12 +88,14 @@ type Repository struct {
 	trust      *trust.Guard
 	queue      changes.Queue
 	outlines   *changes.Outlines
+	buckets    []string
 }
 
 // New returns a Repository without accessing a store.
 func New(o Options) (*Repository, error) {
 	r := &Repository{cluster: o.Cluster, recipients: o.Recipients, identities: o.Identities, log: o.Log, now: o.Now,
-		sweepAfter: o.SweepAfter, oldest: new(oldestCache), queue: o.Queue, outlines: new(changes.Outlines)}
+		sweepAfter: o.SweepAfter, oldest: new(oldestCache), queue: o.Queue, outlines: new(changes.Outlines),
+		buckets: o.Buckets}
 	if o.Cluster == "" {
 		return nil, errors.New("repository: no cluster is named")
 	}
@@ -157,7 +162,7 @@ func (r *Repository) view(store string) *trust.View {
 // Changes returns the place of the captured changes, for requorum's own packages.
 func (r *Repository) Changes() *changes.Archive {
 	a := &changes.Archive{Recipients: r.recipients, Identities: r.identities, BackupRanges: r.backupRanges, Trust: r.trust,
-		Queue: r.queue, Outlines: r.outlines}
+		Queue: r.queue, Outlines: r.outlines, Buckets: r.buckets}
 	for _, s := range r.stores {
 		a.Stores = append(a.Stores, changes.Store{Name: s.Name, Store: s.Store})
 	}

@@ -97,6 +97,9 @@ func (w *World) describeStores() (s holdings.Summary) {
 	case StoreUnmounted:
 		s.Unseen = []string{"store main is empty, or is not mounted"}
 	}
+	if w.isBelowMountPoint {
+		s.Unseen = []string{"store main was empty at a restore"}
+	}
 	if w.isSecondAway {
 		s.Unseen = []string{"store second does not answer"}
 	}

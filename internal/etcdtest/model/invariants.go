@@ -54,7 +54,10 @@ func losesNothing(c diagnosis.Cause) bool {
 func (p *Play) checkLoss(before *World, c diagnosis.Cause) {
 	w := p.World
 	excused := p.waived
-	if c.Remedy.Action == diagnosis.StartMembers && before.hidesFork() { // the comparison after the start must find it
+
+	// Such a start reopens a history that has served before, and leaves the backup as it is. Invariant 5 demands that
+	// the comparison after the start finds the writes of the backup.
+	if c.Remedy.Action == diagnosis.StartMembers && before.hidesFork() {
 		excused = slices.Concat(excused, w.backup().writes())
 	}
 	if lost := without(before.givenUpIn(w), excused); len(lost) > 0 && !p.isAsked {
@@ -95,7 +98,7 @@ func (p *Play) checkVerdict(result repair.Result) {
 	switch {
 	case slices.ContainsFunc(w.members, isOutside):
 		p.violate(1, "it is called healthy, and a member does not serve")
-	case w.isAnyStoreUnseen():
+	case w.isAnyStoreUnseen(), len(w.absent.lines) > 0:
 		p.violate(1, "it is called healthy, although the store is unseen")
 	case len(w.lacks(w.readable())) > 0:
 		p.violate(1, "it is called healthy, and lacks the writes %v", w.lacks(w.readable()))
@@ -209,7 +212,7 @@ func (w *World) canStartWithoutLoss(known repair.Known) bool {
 		return !m.isGone && m.disk != nil && m.disk.cluster == cluster && m.disk.since > 0
 	})
 	isUnread := func(m *member) bool { return m.isGone && !slices.Contains(known.Gone, m.name) }
-	areStoresWitness := w.isStoreKnown() && !w.isSecondAway && w.backup().cluster == cluster
+	areStoresWitness := w.isStoreKnown() && !w.isAnyStoreUnseen() && w.backup().cluster == cluster
 	isUnconfirmed := !areStoresWitness && slices.ContainsFunc(w.members, isUnread)
 	if len(witnesses) == 0 || isUnconfirmed {
 		return false

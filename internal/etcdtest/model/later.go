@@ -55,6 +55,7 @@ func (w *World) returnStore() bool {
 		w.stored = w.absent // this hides what was written to the mount point
 	}
 	w.store, w.absent, w.isSecondAway, w.queued = StoreCurrent, archive{}, false, nil
+	w.isBelowMountPoint = false
 	return true
 }
 

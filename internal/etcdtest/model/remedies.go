@@ -120,6 +120,7 @@ func (w *World) prove() error {
 		return ErrUnproven
 	}
 	if w.store != StoreAway && w.store != StoreQueued { // the backup also lands in a mount point
+		w.isBelowMountPoint = w.isBelowMountPoint || w.store == StoreUnmounted
 		w.stored, w.store = w.stored.with(w.opened, w.leader().disk.clone()), StoreCurrent
 	}
 	return nil

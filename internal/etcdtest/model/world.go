@@ -34,6 +34,9 @@ type World struct {
 	members []*member
 	history []string // the ids of the clusters, of which a restore has built each but the first
 
+	// isBelowMountPoint means that store main is not mounted, and has what a restore has written to the mount point.
+	isBelowMountPoint bool
+
 	store        Store // the state of store main
 	isSecondAway bool
 	stored       archive      // what the stores have that answer

@@ -3,8 +3,11 @@ package deletion
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"time"
 
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -19,23 +22,38 @@ type Records interface {
 
 // acknowledgement is the detail of such a record.
 type acknowledgement struct {
-	Line     string `json:"line"`
-	Revision int64  `json:"revision"`
+	Line      string `json:"line"`
+	Revision  int64  `json:"revision"`
+	Signature string `json:"signature,omitempty"`
 }
 
-// Acknowledgement returns the record that closes the mass deletions of a line up to a revision.
-func Acknowledgement(line string, revision int64, by catalog.Acknowledgement) catalog.Run {
-	detail, _ := json.Marshal(acknowledgement{line, revision}) // a text and a number
+func (a acknowledgement) signedText() string { return fmt.Sprintf("%s %d", a.Line, a.Revision) }
+
+func (a acknowledgement) counts(guard *trust.Guard) bool {
+	return guard.Counts(trust.Intended, a.signedText(), a.Signature)
+}
+
+// Acknowledgement returns the record that closes the mass deletions of a line up to a revision. The only error is
+// [trust.ErrCannotSign].
+func Acknowledgement(guard *trust.Guard, line string, revision int64, by catalog.Acknowledgement) (catalog.Run, error) {
+	a := acknowledgement{Line: line, Revision: revision}
+	a.Signature = guard.Sign(trust.Intended, a.signedText())
+	if !a.counts(guard) {
+		return catalog.Run{}, trust.ErrCannotSign
+	}
+
+	detail, _ := json.Marshal(a) // texts and a number
 	return catalog.Run{ID: by.Run, Kind: recordKind, Outcome: "acknowledged", Cluster: by.Cluster, Host: by.Host,
-		User: by.User, Started: by.Time, Detail: detail}
+		User: by.User, Started: by.Time, Detail: detail}, nil
 }
 
-// ReadAcknowledged returns the highest revision of a line that was acknowledged since a time, or 0.
+// ReadAcknowledged returns the highest revision of a line that was acknowledged since a time, or 0. With signers, only
+// signed records count, because they end the refusal to restore a state without the deleted keys.
 func ReadAcknowledged(ctx context.Context, records Records, line string, since time.Time) (revision int64) {
 	runs, _ := records.RunsOf(ctx, recordKind, since) // without its record, a deletion stays open
 	for _, run := range runs {
 		var a acknowledgement
-		if json.Unmarshal(run.Detail, &a) == nil && a.Line == line {
+		if json.Unmarshal(run.Detail, &a) == nil && a.Line == line && a.counts(changes.Of(records).Trust) {
 			revision = max(revision, a.Revision)
 		}
 	}

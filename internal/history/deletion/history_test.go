@@ -71,8 +71,8 @@ func TestFindInManifests(t *testing.T) {
 			want: rough},
 		"after an upgrade": {backups: backups{{Keys: 100}, {Keys: 100, TransientKeys: jobs}}},
 	} {
-		s := stores{manifests: map[string]catalog.Manifest{},
-			runs: []catalog.Run{Acknowledgement(c.acknowledged, 151, catalog.Acknowledgement{})}}
+		record, _ := Acknowledgement(nil, c.acknowledged, 151, catalog.Acknowledgement{}) // no signature is needed
+		s := stores{manifests: map[string]catalog.Manifest{}, runs: []catalog.Run{record}}
 		f := &state.Finder{Backups: s}
 		for i, m := range c.backups {
 			b := catalog.Snapshot{ID: fmt.Sprint("b", i+1), Line: "l1", Revision: int64(100 * (i + 1)), Committed: true,

@@ -87,7 +87,10 @@ func (c *cluster) describeLossOfStart() string {
 	if len(unread) > 0 {
 		others = append(others, "the disk of "+list(unread))
 	}
-	if len(c.findUncompared()) > 0 {
+
+	// Revisions do not show whether the disks are still those of a cluster that went back. The start does.
+	mayLackStored := !c.serves() && slices.Contains(c.Stores.WentBack, c.history)
+	if len(c.findUncompared()) > 0 || mayLackStored {
 		others = append(others, "the stores")
 	}
 	if len(others) == 0 {

@@ -22,6 +22,7 @@ type State string
 const (
 	Known       State = "known"       // it has answered, and has backups
 	Empty       State = "empty"       // it has no backup, like the mount point of a missing disk
+	New         State = "new"         // it is an empty bucket beside a store with backups, and hides nothing
 	Unreachable State = "unreachable" // it has not answered
 	Obscured    State = "obscured"    // something in it can hide backups
 )
@@ -32,6 +33,8 @@ type Store struct {
 	State   State
 	Backups int // without the copies that a command has saved before it changed something
 	Newest  catalog.Snapshot
+
+	isBucket bool
 }
 
 // Stores are the stores of one cluster, in the order of the configuration.
@@ -62,6 +65,29 @@ func Of(names []string, snaps []catalog.Snapshot, unlisted error) (all Stores) {
 		all = append(all, s)
 	}
 	return all
+}
+
+// WithBuckets returns the stores, given the names of those that are no directories. If all stores are empty, a bucket
+// stays [Empty], because its name or prefix may be wrong.
+func (all Stores) WithBuckets(names []string) Stores {
+	emptied, all := all.Emptied(), slices.Clone(all)
+	for i, s := range all {
+		all[i].isBucket = slices.Contains(names, s.Name)
+		if all[i].isBucket && slices.Contains(emptied, s.Name) {
+			all[i].State = New
+		}
+	}
+	return all
+}
+
+// MayBeUnmounted returns the names of the empty directories.
+func (all Stores) MayBeUnmounted() (names []string) {
+	for _, s := range all {
+		if s.State == Empty && !s.isBucket {
+			names = append(names, s.Name)
+		}
+	}
+	return names
 }
 
 // Names returns the names of the stores in a state.
@@ -118,12 +144,16 @@ func DescribeSilent(store string) string {
 	return "store " + store + " does not answer, and may have newer backups"
 }
 
-// Unseen returns why the backups of each store that is not [Known] could not be read.
+// Unseen returns why the backups of each store that is neither [Known] nor [New] could not be read.
 func (all Stores) Unseen() (reasons []string) {
 	for _, s := range all {
 		switch s.State {
 		case Empty:
-			reasons = append(reasons, "store "+s.Name+" is empty, or is not mounted")
+			reason := "store " + s.Name + " is empty, or is not mounted"
+			if s.isBucket {
+				reason = "store " + s.Name + " is new, or its bucket or prefix is wrong"
+			}
+			reasons = append(reasons, reason)
 		case Unreachable:
 			reasons = append(reasons, "store "+s.Name+" does not answer")
 		case Obscured:
@@ -141,6 +171,18 @@ func Superseded(lines []catalog.Line) (ids []string) {
 	for i, l := range lines {
 		isOwn := l.Source != catalog.LineImport && !l.Elsewhere
 		if isOwn && l.ClusterID != current.ClusterID && slices.ContainsFunc(lines[i+1:], isRestored) {
+			ids = append(ids, l.ClusterID)
+		}
+	}
+	return ids
+}
+
+// WentBack returns the ids of the clusters that were seen to lack stored writes, and that no later line has settled.
+// lines are in the order in which they began.
+func WentBack(lines []catalog.Line) (ids []string) {
+	current, _ := catalog.Current(lines)
+	for _, l := range lines {
+		if l.Empty && l.Unconfirmed() && l.Time.After(current.Time) {
 			ids = append(ids, l.ClusterID)
 		}
 	}
@@ -168,6 +210,8 @@ type Summary struct {
 	Latest *lineage.Backup
 	// Superseded are the ids of the clusters that recorded restores have replaced.
 	Superseded []string
+	// WentBack are the ids of the clusters that lacked stored writes when they were last seen.
+	WentBack []string
 	// Queued is the last revision that waits in the queue, by cluster id.
 	Queued map[string]int64
 }

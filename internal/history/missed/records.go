@@ -3,7 +3,6 @@ package missed
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"time"
 
@@ -19,9 +18,6 @@ const recordKind = "writes"
 // clockSlack is how much earlier than a backup the record about it can be dated.
 const clockSlack = 24 * time.Hour
 
-// ErrCannotSign means that a record would not count.
-var ErrCannotSign = errors.New("signers are configured, and this machine has the key of none of them")
-
 // A signedSettlement is the detail of a record.
 type signedSettlement struct {
 	Settlement
@@ -33,14 +29,14 @@ func (s Settlement) signedText() string {
 }
 
 func (s signedSettlement) counts(guard *trust.Guard) bool {
-	return !guard.Requires() || guard.Verifies(trust.Writes, s.signedText(), s.Signature)
+	return guard.Counts(trust.Writes, s.signedText(), s.Signature)
 }
 
-// NewRecord returns the record of a settlement. The only error is [ErrCannotSign].
+// NewRecord returns the record of a settlement. The only error is [trust.ErrCannotSign].
 func NewRecord(guard *trust.Guard, s Settlement, by catalog.Acknowledgement) (catalog.Run, error) {
 	signed := signedSettlement{Settlement: s, Signature: guard.Sign(trust.Writes, s.signedText())}
 	if !signed.counts(guard) {
-		return catalog.Run{}, ErrCannotSign
+		return catalog.Run{}, trust.ErrCannotSign
 	}
 
 	outcome := "ok"

@@ -16,14 +16,16 @@ func (f *Finder) Holdings() holdings.Stores {
 	if !ok {
 		return nil
 	}
+
 	snaps := slices.Clone(f.Snaps)
 	catalog.Mark(snaps, f.Lines)
-	return holdings.Of(named.Stores(), snaps, f.Unlisted)
+	return holdings.Of(named.Stores(), snaps, f.Unlisted).WithBuckets(changes.Of(f.Backups).Buckets)
 }
 
 // Summarize returns what the diagnosis needs of the stores.
 func (f *Finder) Summarize(ctx context.Context) holdings.Summary {
-	facts := holdings.Summary{Unseen: f.Holdings().Unseen(), Superseded: holdings.Superseded(f.Lines)}
+	facts := holdings.Summary{Unseen: f.Holdings().Unseen(), Superseded: holdings.Superseded(f.Lines),
+		WentBack: holdings.WentBack(f.Lines)}
 	if len(facts.Unseen) > 0 {
 		facts.Queued = changes.Of(f.Backups).Queue.Ends(ctx)
 	}

@@ -50,6 +50,7 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 		t.findMissed(ctx, repo, finder, f.running.history, c)
 		c.warnUnsettled(ctx, repo.Changes(), f.running.history, f.lines, f.stored.Snapshots)
 	}
+	t.findEmptyStores(ctx, repo, f.lines, c)
 	if v.searchesDeletion {
 		t.findDeletion(ctx, repo, finder, f.running.history.Line.Line, c)
 	}

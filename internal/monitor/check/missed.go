@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
@@ -38,6 +39,20 @@ func (t Target) findMissed(ctx context.Context, repo *repository.Repository, fin
 	case err != nil && finder.Unlisted == nil: // a store that does not answer is reported once, with the backups
 		c.Facts.Stores.Unproven = "the captured changes from before a restore cannot be listed"
 		c.add(health.Failure(problem.Unknown, health.Stores, "changes from before a restore", err))
+	}
+}
+
+// findEmptyStores adds the stores that only seem to be back, because a restore has written to their mount points.
+func (t Target) findEmptyStores(ctx context.Context, repo *repository.Repository, lines []catalog.Line, c *Result) {
+	for _, e := range missed.FindEmpty(ctx, repo, lines) {
+		acknowledge := advice.Run("runs acknowledge", t.Name, e.ID()).OnlyIf("the store is new, or its backups are lost")
+		c.Facts.Stores.Unseen = append(c.Facts.Stores.Unseen,
+			e.String()+"; if it is new: "+advice.Mention(ctx, "runs acknowledge", t.Name, e.ID()))
+
+		if t.Repair == nil { // a repair prints all that was not compared
+			c.add(warning(health.Stores, e.String(), advice.Run("check", t.Name).After("mount its disk"), acknowledge).
+				About(e.Name))
+		}
 	}
 }
 

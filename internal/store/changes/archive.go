@@ -39,6 +39,8 @@ type Archive struct {
 	Queue Queue
 	// Outlines can be nil.
 	Outlines *Outlines
+	// Buckets are the names of the stores that are known to be no directories.
+	Buckets []string
 
 	onlySigned bool
 }

@@ -79,6 +79,7 @@ const (
 	Segment  Kind = "segment"
 	Verdict  Kind = "verdict"
 	Writes   Kind = "writes"
+	Intended Kind = "intended" // the acknowledgement of mass deletions
 )
 
 func message(kind Kind, cluster, text string) []byte {
@@ -96,6 +97,14 @@ func (g *Guard) Sign(kind Kind, text string) string {
 		return ""
 	}
 	return base64.StdEncoding.EncodeToString(sign(message(kind, g.Cluster, text)))
+}
+
+// ErrCannotSign means that a record would not count.
+var ErrCannotSign = errors.New("signers are configured, and this machine has the key of none of them")
+
+// Counts reports whether a record with a text has the signature that it needs, if any.
+func (g *Guard) Counts(kind Kind, text, signature string) bool {
+	return !g.Requires() || g.Verifies(kind, text, signature)
 }
 
 // Verifies reports whether a signer has signed a text for this cluster. A renamed cluster has its old name as its path.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -40,7 +39,7 @@ For a day after a mass deletion, restore, restore-keys and export offer the stat
 acknowledge deletion@REVISION as they print it. That covers all mass deletions up to this revision.
 
 To give up stored writes that a restore did not see, acknowledge writes@BACKUP as check prints it. Retention can then
-delete their backups. With signers, this needs the signing key.
+delete their backups. With signers, deletion@ and writes@ need the signing key.
 
 Who acknowledged what, and when, is stored beside its record, and "requorum runs" shows it.`,
 		Args: env.ExactArgs("CLUSTER", "RUN"),
@@ -142,35 +141,66 @@ func acknowledgeDeletion(ctx context.Context, t *wiring.Target, repo *repository
 			return cli.Usage("%s: the running cluster is only at revision %d", id, live.Last)
 		}
 	}
+
+	by := newAcknowledgement(t, catalog.NewID(catalog.KindRun))
+	record, err := deletion.Acknowledgement(repo.Changes().Trust, last.Line, revision, by)
+	if err != nil {
+		return explainUnsigned(id, err)
+	}
+
 	result := acknowledged{Cluster: t.Cluster.Name, Run: id,
 		Unproven: fmt.Sprint("the mass deletions up to revision ", revision)}
 	if !dryRun {
-		result.Acknowledged = new(newAcknowledgement(t, catalog.NewID(catalog.KindRun)))
-		err = repo.Record(ctx, deletion.Acknowledgement(last.Line, revision, *result.Acknowledged))
+		result.Acknowledged = &by
+		err = repo.Record(ctx, record)
 	}
 	return printAcknowledged(t, result, err)
+}
+
+func explainUnsigned(id string, err error) error {
+	return fmt.Errorf("%s is not acknowledged: %w; repeat the command where backups are signed", id, err)
+}
+
+// findMissed returns the settlement that gives up what an id names, and its description.
+func findMissed(ctx context.Context, t *wiring.Target, repo *repository.Repository, id string) (
+	s missed.Settlement, what string, err error) {
+	open, err := t.CheckTarget().ListMissed(ctx, repo)
+	for _, w := range open {
+		if w.ID() == id {
+			what = "the loss of the writes up to backup " + w.Ref()
+			return missed.Settlement{Line: w.Backup.Line, Revision: w.Revision}, what, nil
+		}
+	}
+
+	lines, _ := repo.Lines(ctx) // ListMissed has reported what cannot be read
+	for _, e := range missed.FindEmpty(ctx, repo, lines) {
+		if e.ID() == id {
+			return e.Settlement(), "that the stores have no further backups from before restore " + e.By.Run, nil
+		}
+	}
+
+	if err != nil {
+		return s, "", err
+	}
+	return s, "", cli.Usage("%s is unknown, or already settled: %s shows what is open", id,
+		advice.Mention(ctx, "check", t.Cluster.Name))
 }
 
 // acknowledgeMissed gives up the stored writes with an id, which a restore did not see.
 func acknowledgeMissed(ctx context.Context, t *wiring.Target, repo *repository.Repository, id string,
 	dryRun bool) error {
-	open, err := t.CheckTarget().ListMissed(ctx, repo)
-	i := slices.IndexFunc(open, func(w missed.Writes) bool { return w.ID() == id })
-	switch {
-	case i < 0 && err != nil:
-		return err
-	case i < 0:
-		return cli.Usage("%s is unknown, or already settled: %s shows what is open", id,
-			advice.Mention(ctx, "check", t.Cluster.Name))
-	}
-
-	w, by := open[i], newAcknowledgement(t, "")
-	record, err := missed.NewRecord(repo.Changes().Trust, missed.Settlement{Line: w.Backup.Line, Revision: w.Revision}, by)
+	settlement, what, err := findMissed(ctx, t, repo, id)
 	if err != nil {
-		return fmt.Errorf("%s is not acknowledged: %w; repeat the command where backups are signed", id, err)
+		return err
 	}
 
-	result := acknowledged{Cluster: t.Cluster.Name, Run: id, Unproven: "the loss of the writes up to backup " + w.Ref()}
+	by := newAcknowledgement(t, "")
+	record, err := missed.NewRecord(repo.Changes().Trust, settlement, by)
+	if err != nil {
+		return explainUnsigned(id, err)
+	}
+
+	result := acknowledged{Cluster: t.Cluster.Name, Run: id, Unproven: what}
 	if !dryRun {
 		by.Run, result.Acknowledged = record.ID, &by
 		err = repo.Record(ctx, record)
