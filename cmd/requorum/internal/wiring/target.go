@@ -119,6 +119,9 @@ func (t *Target) RepositoryOptions(ctx context.Context) (repository.Options, err
 			s = storage.Spare(s, breakerWait, nil)
 		}
 		o.Stores = append(o.Stores, repository.Named{Name: name, Store: s})
+		if st := t.Config.Stores[name]; st != nil && st.File == nil {
+			o.Buckets = append(o.Buckets, name)
+		}
 	}
 	for _, r := range t.Cluster.Recipients {
 		to, err := seal.ParseRecipient(string(r))
