@@ -49,17 +49,23 @@ func (cn *connector) connectAsCaller(ctx context.Context, refused settings, reas
 		}
 
 		c, err := cn.connectAs(ctx, own)
-		switch {
-		case err == nil:
+		if err == nil {
 			cn.nameCaller(own)
 			return c, nil
-		case hostrpc.IsLost(err): // then no login can work, whatever the configured one lacks
+		}
+
+		// The error is a LostError only if no attempt has got an answer.
+		wasNeverTried, isLost := errors.Is(reason, errNoKey), hostrpc.IsLost(all)
+		canAddKey := shell.SudoUser() != "" && !isLost // a timer or the service cannot
+		switch {
+		case hostrpc.IsLost(err) && (wasNeverTried || isLost):
 			return nil, err
-		case errors.Is(err, errNoKey) && shell.SudoUser() == "": // as under a timer, where no person can add one
+		case errors.Is(err, errNoKey) && !canAddKey:
 			return nil, all
 		}
 
-		all = fmt.Errorf("%w; as %s with the keys of %s: %w", hostrpc.StripLost(all), own.user, cn.options.Caller, err)
+		all = fmt.Errorf("%w; as %s with the keys of %s: %w", hostrpc.StripLost(all), own.user, cn.options.Caller,
+			hostrpc.StripLost(err))
 		refused, reason = own, err
 	}
 	return nil, all

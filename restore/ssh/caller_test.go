@@ -2,6 +2,7 @@ package ssh
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -79,6 +80,14 @@ esac
 			t.Errorf("in place of %s: user %q, log %q, %v", configured, user, log, err)
 		}
 	}
+
+	// ann has no key, so only bob's attempt shows that a machine is down.
+	addr := s.addr
+	s.addr = fmt.Sprint("127.0.0.1:", etcdtest.FreePort(t))
+	if _, _, err := logIn("ann"); !errors.As(err, new(*LostError)) {
+		t.Errorf("a machine that is down: %v", err)
+	}
+	s.addr = addr
 
 	bob.writeKnownHosts()
 	if _, _, err := logIn("ann"); err == nil || !strings.Contains(err.Error(), "is not in "+bob.home) {

@@ -234,7 +234,8 @@ func (k *keyring) explain(ctx context.Context, err error) error {
 		return keyError{fmt.Errorf("user %s is not let in to %s with any key on this machine%s: add the public "+
 			"key to that user's authorized_keys, or name the right key (ssh.identity_files, IdentityFile)", k.user,
 			k.addr, notes)}
-	case errors.Is(err, errCertificate), errors.Is(err, errUnreadKeys), strings.Contains(err.Error(), "no common algorithm"):
+	case errors.Is(err, errCertificate), errors.Is(err, errUnreadKeys),
+		strings.Contains(err.Error(), "no common algorithm"):
 		return fmt.Errorf("log in to %s: %w", k.addr, err)
 	}
 	return &LostError{Host: k.name, Err: fmt.Errorf("log in to %s: %w", k.addr, err)}

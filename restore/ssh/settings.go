@@ -34,7 +34,7 @@ type settings struct {
 	knownAs          string              // host:port to look up in knownHosts
 	timeout          time.Duration       // for connecting and logging in
 	jumps            []settings          // machines to go through, in this order
-	proxyCommand     string              // a shell command whose input and output are the connection; empty: connect to addr
+	proxyCommand     string              // a shell command whose input and output are the connection; empty: dial addr
 	config           *evaluated          // for the error of a failed login
 }
 

@@ -34,7 +34,7 @@ func CopyLabel(staged, live string) error {
 }
 
 // findLabel returns the label of a directory, or nil. For one that is lost, the policy counts only if it has a label
-// for this very place. Otherwise the directory above counts, which may be a volume that a container engine has labelled.
+// for this very place. Otherwise the directory above counts, such as a volume that a container engine has labelled.
 func findLabel(path string) ([]byte, error) {
 	label := make([]byte, 4096)
 	n, err := unix.Getxattr(path, Attribute, label)
