@@ -82,9 +82,9 @@ func runExpire(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, n
 	policy, configured := t.Cluster.Policy()
 	switch {
 	case !configured && t.IsByFlags():
-		env.PrintNote("without --keep, every backup of %s is kept", t.Cluster.Name)
+		printRoutine(env.App, "without --keep, every backup of %s is kept", t.Cluster.Name)
 	case !configured:
-		env.PrintNote("cluster %s has no retention: every backup is kept", t.Cluster.Name)
+		printRoutine(env.App, "cluster %s has no retention: every backup is kept", t.Cluster.Name)
 	}
 	if f.atOnce {
 		o.DeleteAfter = 0
@@ -124,7 +124,7 @@ func showExpiry(t *wiring.Target, report expiry.Report) error {
 		return err
 	}
 	if len(marked) > 0 {
-		t.PrintNote("marked for deletion: %s; to keep one: %s", catalog.Count(len(marked), "backup"),
+		printRoutine(t.App, "marked for deletion: %s; to keep one: %s", catalog.Count(len(marked), "backup"),
 			t.Mention("keep", t.Cluster.Name, "ID"))
 	}
 	for _, what := range report.Unusual {
@@ -135,20 +135,32 @@ func showExpiry(t *wiring.Target, report expiry.Report) error {
 		verb = "would sweep"
 	}
 	for _, s := range report.Swept {
-		t.PrintNote("%s %s in %s, %s", verb, s.Key, s.Store, catalog.Size(s.Bytes))
+		printRoutine(t.App, "%s %s in %s, %s", verb, s.Key, s.Store, catalog.Size(s.Bytes))
 	}
 	for _, c := range report.Changes {
 		done := fmt.Sprintf("%d deleted, %d joined", c.Deleted, c.Joined)
 		if report.DryRun {
 			done = fmt.Sprintf("%d would be deleted", c.Old)
 		}
-		t.PrintNote("captured changes in %s: %s, %s", c.Store, catalog.Count(c.Objects, "object"),
+		printRoutine(t.App, "captured changes in %s: %s, %s", c.Store, catalog.Count(c.Objects, "object"),
 			state.JoinNotes(done, c.Note))
 	}
 	for _, r := range report.Records {
-		t.PrintNote("%s", describeRecords(r, report.DryRun))
+		if r.Error != "" {
+			t.PrintNote("%s", describeRecords(r, report.DryRun))
+		} else {
+			printRoutine(t.App, "%s", describeRecords(r, report.DryRun))
+		}
 	}
 	return nil
+}
+
+// printRoutine writes a note that needs no attention to stdout, because cron mails all that goes to stderr. JSON has
+// these facts in its fields.
+func printRoutine(a *cli.App, format string, args ...any) {
+	if !a.Quiet && !a.JSON() {
+		fmt.Fprintf(a.Prose(a.Out), format+"\n", args...)
+	}
 }
 
 const verdictMarked = "marked"

@@ -167,7 +167,7 @@ func verifyScope(t *wiring.Target, snap catalog.Snapshot, deep bool) backup.Scop
 	case deep:
 		return backup.ScopeDeep
 	case snap.Encrypted && t.Cluster.IdentityFile == "":
-		t.PrintNote("%s: encrypted, and there is no identity_file: only the stored bytes are compared", snap.ID)
+		printRoutine(t.App, "%s: encrypted, and there is no identity_file: only the stored bytes are compared", snap.ID)
 		return backup.ScopeStored
 	}
 	return backup.ScopeFull
