@@ -98,7 +98,7 @@ func (s *survey) run(ctx context.Context) {
 	if s.Sandbox {
 		repeatInit := advice.CheckConfig().OnlyIf("init has written this configuration").
 			After("repeat init, which adds the members or names the obstacle")
-		s.skip("this process knows no host of a member, so it only backs the cluster up", repeatInit,
+		s.skip("this process knows no host of a member, so the members must be restored by a command on each", repeatInit,
 			readiness.Hosts, readiness.Clients)
 	}
 	if s.g == nil { // such as during a restore

@@ -68,6 +68,18 @@ func newHostAgentCommand(a *cli.App) *cobra.Command {
 				return agentError(ssh.Keep(hostContext(cmd.Context()), os.Stdin, os.Stdout, version))
 			},
 		},
+		&cobra.Command{
+			Use:   "changeable COMMAND",
+			Short: "Name a script of a shell command that another user can change, for the daily check",
+			Args:  a.ExactArgs("COMMAND"),
+			RunE: func(_ *cobra.Command, args []string) error {
+				found, err := setup.FindChangeableScript(args[0])
+				if err != nil {
+					return agentError(err)
+				}
+				return json.NewEncoder(os.Stdout).Encode(found)
+			},
+		},
 		newDescribeCommand(a, "servers", "Describe the etcd servers on this machine, for init", local.Installed),
 		newDescribeCommand(a, "containers", "Describe the containers with etcd, for init", setup.Containers),
 		newDescribeNodesCommand(a))

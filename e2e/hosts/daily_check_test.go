@@ -41,7 +41,8 @@ func TestDailyCheck(t *testing.T) {
 	const keep = "--preserve-env=AWS_ACCESS_KEY_ID,AWS_SECRET_ACCESS_KEY"
 	const initialize = " requorum init dcs --encrypt --share-secrets --daily-check --store '" + s3Store + "'"
 	h.typeIn(t, sudo+"requorum -c other.yaml init --ssh-user bob --unencrypted --store '"+s3Store+"' || cat other.yaml",
-		"user bob is not let in", "host: ssh://bob@", "--preserve-env=SSH_AUTH_SOCK", keep)
+		"user bob is not let in", "host: ssh://bob@", "restored by a command on each", "ssh-copy-id",
+		"--preserve-env=SSH_AUTH_SOCK", keep)
 	h.typeIn(t, sudo+keep+initialize, "SSH keys of ann", byService, "a restore would work", "the daily check is enabled")
 	h.typeIn(t, "systemctl is-enabled requorum-readiness.timer; requorum check dcs", "enabled", "OK: dcs",
 		" 0 problems; not seen: the free disk space")

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
 	"strings"
 
+	"github.com/requorum/requorum/internal/sys/users"
 	"github.com/requorum/requorum/internal/text/setting"
 )
 
@@ -30,21 +30,21 @@ func ExpandHome(path string) (string, error) {
 
 // findHome returns the home directory of a user. An empty name means the user of this process.
 func findHome(name string) (string, error) {
-	var account *user.User
+	var account users.User
 	var err error
 	switch home := os.Getenv("HOME"); {
 	case name != "":
-		account, err = user.Lookup(name)
+		account, err = users.Lookup(name)
 	case home != "":
 		return home, nil
 	default: // as in a unit of systemd
-		account, err = user.Current()
+		account, err = users.Current()
 	}
 	if err != nil {
 		return "", err
 	}
 
-	return account.HomeDir, nil
+	return account.Home, nil
 }
 
 // resolve returns the absolute path for the value of a key. Relative paths begin at the directory of the configuration.

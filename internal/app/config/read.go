@@ -184,7 +184,7 @@ func (r *reader) scalar(place, n *yaml.Node, key string, t reflect.Type) *yaml.N
 		return nil
 	}
 	text, expandErr := r.expand(n.Value)
-	if expandErr != nil && r.strictness == tolerant && serviceKey.MatchString(key) && soleVariable.MatchString(n.Value) {
+	if expandErr != nil && r.acceptsUnset(key, n.Value) {
 		r.bad[key] = true
 		return nil
 	}
@@ -206,6 +206,19 @@ func (r *reader) scalar(place, n *yaml.Node, key string, t reflect.Type) *yaml.N
 		return nil
 	}
 	return value
+}
+
+// acceptsUnset reports whether the value of a key may name variables that are not set. Such a value is left out.
+func (r *reader) acceptsUnset(key, value string) bool {
+	switch r.strictness {
+	case tolerant:
+		return serviceKey.MatchString(key) && soleVariable.MatchString(value)
+	case alone:
+		withAll := reader{lookup: func(string) (string, bool) { return "", true }}
+		_, mistake := withAll.expand(value)
+		return mistake == nil
+	}
+	return false
 }
 
 // convert returns a text as a node of the type t. number reports whether YAML read the text as a number.
@@ -258,7 +271,7 @@ func (r *reader) check(key, text string, t reflect.Type) (string, error) {
 	if err := reflect.New(t).Interface().(setting.Value).UnmarshalText([]byte(text)); err != nil {
 		return "", err
 	}
-	if file {
+	if file && r.strictness != alone {
 		return text, r.checkFile(text)
 	}
 	return text, nil

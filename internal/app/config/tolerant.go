@@ -15,6 +15,8 @@ const (
 	strict strictness = iota
 	// tolerant accepts what a new machine lacks: any file, and the secrets and variables that only serve needs.
 	tolerant
+	// alone needs nothing that the file names: no other file, and no variable.
+	alone
 )
 
 // serviceKey matches the keys that only serve uses.
@@ -29,6 +31,12 @@ func LoadTolerant(file string, lookup func(string) (string, bool)) (*Config, err
 // ParseTolerant is to [Parse] what [LoadTolerant] is to [Load].
 func ParseTolerant(file string, data []byte, lookup func(string) (string, bool)) (*Config, error) {
 	return parse(file, data, lookup, tolerant)
+}
+
+// CheckAlone returns the [Problems] that a file has on every machine.
+func CheckAlone(file string) error {
+	_, err := load(file, func(string) (string, bool) { return "", false }, alone)
+	return err
 }
 
 // Require returns [Problems] if a file does not exist that is named at one of the keys, or below it.

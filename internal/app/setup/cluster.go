@@ -83,8 +83,10 @@ func (c *Cluster) complete() bool {
 
 // checkMembers makes the members a comment if the configuration would be rejected with them, so that backups work.
 func (c *Cluster) checkMembers() {
+	flags := c.reached
+	flags.Stores = []string{"file:///"} // the real ones were not tried yet, and a directory can hang
 	parse := func() error {
-		_, err := config.Parse("", []byte(c.Draft(c.reached, "").Text()), os.LookupEnv)
+		_, err := config.Parse("", []byte(c.Draft(flags, "").Text()), os.LookupEnv)
 		return err
 	}
 	if c.unusable = parse(); c.unusable != nil && parse() != nil {
@@ -118,6 +120,9 @@ func (c *Cluster) String() string {
 		if m.container.Obstacle != "" {
 			text += fmt.Sprintf("\nwarning: backups work, but a restore cannot rebuild %s: %s", m.Name,
 				safetext.Line(m.container.Obstacle))
+		}
+		if wrong := m.describeWrongPeerURL(); wrong != "" {
+			text += "\nwarning: " + wrong
 		}
 		if m.fleeting != "" {
 			text += fmt.Sprintf("\nwarning: %s uses paths that a reboot or the end of a process removes, and a restore "+
@@ -196,7 +201,7 @@ func (c *Cluster) inspectOthers(ctx context.Context, cfg *config.Config, o Optio
 	c.noteMissingContainers()
 	var others []string
 	for _, m := range c.members {
-		if host := SSHHost("", m.PeerURLs); m.flags == nil && m.problem == nil && host != "" {
+		if host := SSHHost("", m.machineURLs()); m.flags == nil && m.problem == nil && host != "" {
 			others = append(others, m.Name+" ("+strings.TrimPrefix(host, "ssh://")+")")
 		}
 	}
@@ -221,24 +226,6 @@ func clientURLs(s local.Server) []string {
 		return urls
 	}
 	return []string{"http://localhost:2379"}
-}
-
-// isRunBy reports whether a server is this member. A running member publishes its name and its client URLs. Its peer
-// URLs can be etcd's default, which other servers have too.
-func (m foundMember) isRunBy(s local.Server) bool {
-	f := s.Flags
-	if f == nil {
-		return false
-	}
-	hasURLs := len(f.AdvertisePeer) > 0 && len(f.AdvertiseClient) > 0 && len(m.ClientURLs) > 0
-	if !hasURLs && f.Name != "" && m.Name != "" && safetext.Line(f.Name) != m.Name { // its file may have a new name
-		return false
-	}
-	if len(f.AdvertisePeer) == 0 {
-		return shareElement(m.ClientURLs, clientURLs(s))
-	}
-	return shareElement(m.PeerURLs, f.AdvertisePeer) &&
-		(len(f.AdvertiseClient) == 0 || len(m.ClientURLs) == 0 || shareElement(m.ClientURLs, f.AdvertiseClient))
 }
 
 func shareElement(a, b []string) bool {

@@ -239,7 +239,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s    # %s", comment, safetext.Line(m.container.Obstacle))
 		}
 		if m.host != "" || m.flags == nil {
-			line("    %s    host: %s", comment, known(cmp.Or(m.host, SSHHost("root", m.PeerURLs))))
+			line("    %s    host: %s", comment, known(cmp.Or(m.host, SSHHost("root", m.machineURLs()))))
 		} else if host := d.hostFromElsewhere(m); host != "" {
 			line("    %s    host: %s", comment, setting.Scalar(host))
 			line("    %s    local_on: %s # on this machine, no SSH is used", comment, setting.Scalar(d.Host))

@@ -107,7 +107,7 @@ func inspectHosts(ctx context.Context, hosts *ssh.Hosts, users []string, members
 	var wg sync.WaitGroup
 	for i := range members {
 		m := &members[i]
-		if m.flags != nil || m.problem != nil || SSHHost("root", m.PeerURLs) == "" {
+		if m.flags != nil || m.problem != nil || SSHHost("root", m.machineURLs()) == "" {
 			continue
 		}
 		wg.Go(func() {
@@ -124,7 +124,7 @@ func inspectHosts(ctx context.Context, hosts *ssh.Hosts, users []string, members
 func inspectHost(ctx context.Context, hosts *ssh.Hosts, users []string, m *foundMember) error {
 	var failures []error
 	for _, user := range users {
-		m.host = SSHHost(user, m.PeerURLs)
+		m.host = SSHHost(user, m.machineURLs())
 		there, err := askServers(ctx, hosts, m.host)
 		if err == nil {
 			return m.findOn(there)
@@ -134,7 +134,7 @@ func inspectHost(ctx context.Context, hosts *ssh.Hosts, users []string, m *found
 			failures = append(failures, err)
 		}
 	}
-	m.host = SSHHost(users[0], m.PeerURLs)
+	m.host = SSHHost(users[0], m.machineURLs())
 	return errors.Join(failures...)
 }
 

@@ -2,11 +2,11 @@ package setup
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"os"
 	"os/exec"
 	"slices"
@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -87,30 +88,67 @@ func startAndAwait(ctx context.Context, cfg *config.Config, cl *config.Cluster,
 	return catalog.Run{}, err
 }
 
-// askForFailure returns the alert of the service about a failed backup, or "" if it has none or does not answer.
+// IsWorking reports whether the service is enabled, runs, and reports nothing that keeps it from backups.
+func (s *Service) IsWorking(ctx context.Context, cfg *config.Config, cl *config.Cluster) bool {
+	_, notEnabled := systemctl(ctx, "is-enabled")
+	_, notActive := systemctl(ctx, "is-active")
+	return notEnabled == nil && notActive == nil && askForFailure(ctx, cfg.Serve, cl.Name) == ""
+}
+
+// askForFailure returns why the service cannot back up a cluster, or "" if it names no reason or does not answer.
 func askForFailure(ctx context.Context, serve config.Serve, cluster string) string {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet,
-		"http://"+serve.Listen+"/api/v1/alerts?cluster="+url.QueryEscape(cluster), nil)
-	if err != nil || serve.TLS != nil {
-		return ""
+	for _, alert := range askForAlerts(ctx, serve) {
+		// A backup that no store takes has only the alert of the stores, which belongs to no cluster.
+		hasNoStore := alert.Name == daemon.Stores && alert.Severity == problem.Critical
+		hasFailed := alert.Cluster == cluster && alert.Name == string(daemon.Snapshot)+"_failed"
+		if hasNoStore || hasFailed {
+			return alert.What
+		}
+	}
+	return ""
+}
+
+// askForAlerts returns the open problems of the service, or nil if it does not answer.
+func askForAlerts(ctx context.Context, serve config.Serve) []daemon.Alert {
+	scheme, transport := "http", &http.Transport{DisableKeepAlives: true} // without a proxy
+	if serve.TLS != nil {
+		scheme, transport.TLSClientConfig = "https", trustOnly(serve.TLS)
+	}
+
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+serve.Listen+"/api/v1/alerts", nil)
+	if err != nil {
+		return nil
 	}
 	if bearer := serve.Bearer(); bearer != nil {
 		token, _ := bearer() // config check has read it
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
-	response, err := (&http.Client{Timeout: 5 * time.Second}).Do(request)
+
+	response, err := (&http.Client{Transport: transport, Timeout: 5 * time.Second}).Do(request)
 	if err != nil {
-		return ""
+		return nil
 	}
 	defer response.Body.Close()
+
 	var alerts []daemon.Alert
 	_ = json.NewDecoder(response.Body).Decode(&alerts) // an error is no list of alerts
-	for _, alert := range alerts {
-		if alert.Name == string(daemon.Snapshot)+"_failed" {
-			return alert.What
+	return alerts
+}
+
+// trustOnly returns the settings of a client that accepts exactly the certificate of the service, whose names need not
+// include the address on which it listens.
+func trustOnly(server *config.ServerTLS) *tls.Config {
+	verify := func(state tls.ConnectionState) error {
+		own, err := tls.LoadX509KeyPair(string(server.Cert), string(server.Key))
+		if err != nil {
+			return err
 		}
+		if !own.Leaf.Equal(state.PeerCertificates[0]) {
+			return errors.New("another server answers")
+		}
+		return nil
 	}
-	return ""
+	return &tls.Config{InsecureSkipVerify: true, VerifyConnection: verify} //nolint:gosec // verify replaces the check
 }
 
 // systemctl runs a command for the unit of the service, and returns its output.

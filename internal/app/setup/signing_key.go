@@ -19,9 +19,11 @@ func NewSigningKey() ([]byte, config.Signer, error) {
 	return private, config.Signer(key.Public().String()), err
 }
 
+const signingKeyStem = "requorum-signing"
+
 // SigningKeyPath returns an unused path for a signing key beside a configuration.
 func SigningKeyPath(configFile string) string {
-	return UnusedPath(filepath.Join(filepath.Dir(configFile), "requorum-signing"), ".key")
+	return UnusedPath(filepath.Join(filepath.Dir(configFile), signingKeyStem), ".key")
 }
 
 // UnusedPath returns the path of a file that does not exist. If necessary, it has a number before its extension.

@@ -1,14 +1,20 @@
 package setup
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
 
 	"github.com/requorum/requorum/internal/app/config"
-	"github.com/requorum/requorum/internal/sys/disk"
-	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/text/setting"
+	"github.com/requorum/requorum/restore/ssh"
 )
 
 // This file has the daily check of readiness, which a timer of the package runs as root.
@@ -16,8 +22,8 @@ import (
 const (
 	timerUnit = "requorum-readiness.timer"
 	checkUnit = "requorum-readiness.service"
-	// timerAge is the objective for a timer that runs once a day, with room for a reboot and a long check.
-	timerAge = "36h"
+	// TimerAge is the objective for a timer that runs once a day, with room for a reboot and a long check.
+	TimerAge = "36h"
 )
 
 // IsTimerEnabled reports whether the daily check is enabled.
@@ -26,72 +32,95 @@ func IsTimerEnabled(ctx context.Context) bool {
 	return err == nil
 }
 
+// Exit codes of the daily check.
+const (
+	TimerFindsProblems = 3
+	TimerIsKeptOut     = 14 // it can log in on no other machine
+)
+
+// ErrTimerFindsProblems means that the daily check has run, and that a restore would not work for it.
+var ErrTimerFindsProblems = errors.New("a restore would not work for it")
+
 // TryDailyCheck runs the check once as the timer does, and waits for its end.
 func TryDailyCheck(ctx context.Context) error {
 	_, err := systemctlFor(ctx, checkUnit, "start")
-	return err
+	if err == nil {
+		return nil
+	}
+
+	shown, _ := systemctlFor(ctx, checkUnit, "show", "--value", "--property=ExecMainStatus") // else it is unknown
+	switch strings.TrimSpace(shown) {
+	case strconv.Itoa(TimerFindsProblems):
+		return ErrTimerFindsProblems
+	case strconv.Itoa(TimerIsKeptOut):
+		return errors.New("it cannot log in on the members")
+	}
+	return fmt.Errorf("it has failed: %w", err)
 }
 
-// EnableTimer enables the daily check, and gives a cluster the objective by which check and serve notice that the timer
-// has stopped.
-func EnableTimer(ctx context.Context, cfg *config.Config, cl *config.Cluster) error {
+// EnableTimer enables the daily check.
+func EnableTimer(ctx context.Context, cfg *config.Config) error {
 	if err := RefuseChangeable(cfg); err != nil {
 		return err
 	}
-	if _, err := systemctlFor(ctx, timerUnit, "enable", "--now"); err != nil || cl.Objectives.ReadinessAge > 0 {
-		return err
-	}
-	err := editFile(cfg.File, func(text []byte) ([]byte, error) {
-		edit := config.NewEdit(text, cl.Name)
-		edit.SetInner("objectives", "readiness_age", timerAge)
-		return edit.Text()
-	})
-	if err == nil {
-		_, err = ReloadService(ctx, cfg.File)
-	}
+	_, err := systemctlFor(ctx, timerUnit, "enable", "--now")
 	return err
 }
 
-// RefuseChangeable returns an error if another user can change a configuration, or a file by which it runs programs.
-// The daily check would run that user's commands as root.
-func RefuseChangeable(cfg *config.Config) error {
-	file := absolute(cfg.File)
-	paths := append([]config.File{config.File(file), config.File(filepath.Join(filepath.Dir(file), "environment")),
-		cfg.SSH.Config}, cfg.SSH.Binaries...)
-	for _, cl := range cfg.Sorted() {
-		paths = append(paths, cl.EtcdBinary)
-		if cl.StatefulSet != nil {
-			paths = append(paths, config.File(cl.StatefulSet.Kubeconfig))
-		}
+// AddTimerObjective gives a cluster the objective [TimerAge]. The file keeps its time, because the objective is no
+// reason for another backup; see [FindCurrentBackup].
+func AddTimerObjective(ctx context.Context, cfg *config.Config, cl *config.Cluster) error {
+	before, err := os.Stat(cfg.File)
+	if err != nil {
+		return err
 	}
-	for _, path := range paths {
-		open, err := disk.FindChangeable(string(path))
-		if err != nil {
-			return err
-		}
-		if open != "" {
-			return fmt.Errorf("the daily check runs as root, and does not use %s, because another user can change it: "+
-				"%s && %s", path, safetext.Command("chown", "root", open), safetext.Command("chmod", "go-w", open))
-		}
+
+	err = editFile(cfg.File, func(text []byte) ([]byte, error) {
+		edit := config.NewEdit(text, cl.Name)
+		edit.SetInner("objectives", "readiness_age", TimerAge)
+		return edit.Text()
+	})
+	if err != nil {
+		return err
 	}
-	return nil
+
+	_, err = ReloadService(ctx, cfg.File)
+	return errors.Join(err, os.Chtimes(cfg.File, time.Time{}, before.ModTime()))
 }
 
-// PrivateSpool creates the spool of the daily check, as near to the configured one as no other user can change it. In
-// the spool of the service, the service could redirect root's writes, and could not read what a killed check leaves.
-func PrivateSpool(cfg *config.Config) (string, error) {
-	const name = "requorum-readiness"
-	dir := filepath.Join(string(cfg.SpoolDir), name)
-	for {
-		open, err := disk.FindChangeable(dir)
-		switch {
-		case err != nil:
-			return "", err
-		case open == "":
-			return dir, os.MkdirAll(dir, 0o700)
-		case filepath.Base(open) == name:
-			return "", fmt.Errorf("the daily check needs %s, but another user can change it: remove it", open)
-		}
-		dir = filepath.Join(filepath.Dir(open), name)
+// IsKeptOut reports whether some of the hosts refuse the login, and none accepts it. A silent host does neither.
+func IsKeptOut(ctx context.Context, hosts []*ssh.Host) bool {
+	ctx, cancel := context.WithTimeout(ctx, HostTimeout)
+	defer cancel()
+
+	failures := make([]error, len(hosts))
+	var logins sync.WaitGroup
+	for i, host := range hosts {
+		logins.Go(func() { failures[i] = host.Check(ctx) })
 	}
+	logins.Wait()
+
+	isRefusal := func(err error) bool { return isKeptOut(err) && !errors.Is(err, context.DeadlineExceeded) }
+	return !slices.Contains(failures, nil) && slices.ContainsFunc(failures, isRefusal)
+}
+
+// RefuseChangeable returns an error if another user can change a configuration, or a file by which it runs programs on
+// this machine. The daily check would run that user's commands as root.
+func RefuseChangeable(cfg *config.Config) error {
+	files := []string{absolute(cfg.File), config.EnvironmentFile(cfg.File), string(cfg.SSH.Config)}
+	files = append(files, setting.Texts(cfg.SSH.Binaries)...)
+	for _, cl := range cfg.Sorted() {
+		files = append(files, string(cl.EtcdBinary))
+		if cl.StatefulSet != nil {
+			files = append(files, string(cl.StatefulSet.Kubeconfig))
+		}
+		for _, m := range cl.Members {
+			if m.Host.Local() {
+				files = append(files, findScripts(m.Service.Status)...)
+			}
+		}
+	}
+
+	found, err := findChangeable(files)
+	return cmp.Or(err, found.refusal(""))
 }

@@ -187,7 +187,7 @@ func (o UpdateOptions) survey(ctx context.Context) (s survey, err error) {
 
 // refuseOther returns a refusal if no configured member is among the voters.
 func (o UpdateOptions) refuseOther(voters []foundMember) error {
-	isConfigured := func(v foundMember) bool { return slices.ContainsFunc(o.members(), v.hasPeerURL) }
+	isConfigured := func(v foundMember) bool { return slices.ContainsFunc(o.members(), v.isAtPlaceOf) }
 	if o.OtherCluster || len(o.members()) == 0 || slices.ContainsFunc(voters, isConfigured) {
 		return nil
 	}
@@ -246,6 +246,12 @@ func (m foundMember) hasPeerURL(c config.Member) bool {
 	return slices.Contains(m.PeerURLs, string(c.PeerURL))
 }
 
+// isAtPlaceOf reports whether the member runs where a configured one does. The default peer URL names no place.
+func (m foundMember) isAtPlaceOf(c config.Member) bool {
+	answersThere := m.Name == c.Name && m.isAt(string(c.ClientURL))
+	return m.hasPeerURL(c) || (m.hasDefaultPeerURL() && answersThere)
+}
+
 // configuredIn returns the index of the configured member with the same peer URL, or else the same name, or -1.
 func (m foundMember) configuredIn(members []config.Member) int {
 	if i := slices.IndexFunc(members, m.hasPeerURL); i >= 0 {
@@ -279,8 +285,8 @@ func (o UpdateOptions) inspectHost(ctx context.Context, m *foundMember) error {
 	defer cancel()
 	var hosts []string
 	at := m.configuredIn(o.members())
-	if at < 0 || !m.hasPeerURL(o.members()[at]) {
-		like := hostLike(o.members(), m.PeerURLs)
+	if at < 0 || !m.isAtPlaceOf(o.members()[at]) {
+		like := hostLike(o.members(), m.machineURLs())
 		if like == "" {
 			return inspectHost(ctx, o.Hosts, usersAfter(o.User), m)
 		}

@@ -68,11 +68,19 @@ func (u *Update) describeVoter(v foundMember, was []config.Member, s survey) (co
 		return m, fmt.Errorf("cannot see how the new member %s runs: %s; repair that, or add it to members by hand",
 			v.Name, why)
 	}
-	isMoved := !v.hasPeerURL(m)
-	if m.Name = v.Name; isMoved {
-		m.PeerURL = config.URL(first(v.PeerURLs))
+
+	isMoved := !v.isAtPlaceOf(m)
+	if isMoved {
 		m.Host, m.LocalOn = s.hostOf(v)
 	}
+	m.Name = v.Name
+	if !v.hasPeerURL(m) {
+		m.PeerURL = config.URL(first(v.PeerURLs))
+	}
+	if wrong := v.describeWrongPeerURL(); wrong != "" {
+		u.Notes = append(u.Notes, wrong)
+	}
+
 	isKept := v.isAt(string(m.ClientURL)) || s.answers[string(m.ClientURL)] == v.ID || !isMoved && s.urlOf(v) == ""
 	if !isKept {
 		m.ClientURL = config.URL(cmp.Or(s.urlOf(v), first(v.ClientURLs)))

@@ -17,6 +17,19 @@ func (a *App) ReadableConfig() *config.Config {
 	return &config.Config{}
 }
 
+// UseEnvironment gives this process the variables of a configuration, unless its shell has set them. It must be called
+// before the first request, because Go reads the variables of proxies once.
+func (a *App) UseEnvironment(configFile string) {
+	saved, err := config.ReadEnvironment(configFile)
+	if err != nil && !a.repeats(err.Error()) {
+		a.PrintNote("warning: %v", err)
+	}
+
+	for name, value := range saved.Beside(os.Getenv) {
+		_ = os.Setenv(name, value) // it fails only for a value with a zero byte, which systemd refuses, too
+	}
+}
+
 // CommandPrefix returns how commands that use the new configuration begin.
 func (a *App) CommandPrefix() string {
 	if found, _ := config.Find(""); found == a.ConfigFile {

@@ -53,6 +53,10 @@ func describeOutcome(r drills.Report) string {
 func showDrill(t *wiring.Target, r drills.Report) {
 	w := drillWriter{r, t}
 	verdict := describeOutcome(r)
+	lacksHosts := !t.IsByFlags() && !t.Restorable() && t.Cluster.Distribution == "" && t.Cluster.StatefulSet == nil
+	if lacksHosts && r.Outcome.Restored() {
+		verdict += ", but without hosts: the members must be restored by a command on each"
+	}
 	if asked, _ := state.ParseRef(r.Source.Asked, r.Started.Local()); !asked.Moment.IsZero() {
 		verdict += fmt.Sprintf(", for revision %d, the last known state at %s", r.Source.Revision,
 			summary.Moment(asked.Moment, cli.Now()))

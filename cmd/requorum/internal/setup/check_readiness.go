@@ -2,6 +2,7 @@ package setup
 
 import (
 	"context"
+	"iter"
 	"os"
 	"slices"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/history/readiness"
+	"github.com/requorum/requorum/restore/ssh"
 )
 
 // NewCheckReadinessCommand returns the hidden command of requorum-readiness.service.
@@ -37,18 +39,49 @@ func runCheckReadiness(ctx context.Context, env *wiring.Env) error {
 	if err := setup.RefuseChangeable(cfg); err != nil {
 		return err
 	}
-	spool, err := setup.PrivateSpool(cfg)
+
+	spool, err := setup.OpenPrivateSpool(cfg)
 	if err != nil {
 		return err
 	}
-	defer os.Remove(spool) // if it is not empty, the next check sweeps it
-	env.Sweep(ctx, spool)
-	cfg.SpoolDir = config.Path(spool)
-	renewFetchedFiles(ctx, env, cfg)
-	if slices.ContainsFunc(checkReadiness(ctx, env, cfg, nil), (*readiness.Result).HasFailed) {
-		return cli.CodeError{Code: cli.ExitPartly}
+	defer spool.Close()
+	defer env.DisconnectHosts() // which can have files in the spool
+	env.Sweep(ctx, spool.Path())
+	cfg.SpoolDir = config.Path(spool.Path())
+
+	var hosts []*ssh.Host
+	for m, host := range remoteMembers(env, cfg) {
+		if err := setup.RefuseChangeableOn(ctx, host, m); err != nil {
+			return err
+		}
+		hosts = append(hosts, host)
 	}
-	return context.Cause(ctx)
+	renewFetchedFiles(ctx, env, cfg)
+
+	hasFailed := slices.ContainsFunc(checkReadiness(ctx, env, cfg, nil), (*readiness.Result).HasFailed)
+	switch {
+	case !hasFailed:
+		return context.Cause(ctx)
+	case setup.IsKeptOut(ctx, hosts):
+		return cli.CodeError{Code: setup.TimerIsKeptOut}
+	}
+	return cli.CodeError{Code: setup.TimerFindsProblems}
+}
+
+// remoteMembers returns the members on other machines with their hosts.
+func remoteMembers(env *wiring.Env, cfg *config.Config) iter.Seq2[config.Member, *ssh.Host] {
+	return func(yield func(config.Member, *ssh.Host) bool) {
+		for _, cl := range cfg.Sorted() {
+			t := &wiring.Target{Env: env, Config: cfg, Cluster: cl}
+			placed, _ := t.MemberHosts() // readiness reports the error
+			for i, m := range placed {
+				host, isRemote := m.On.(*ssh.Host)
+				if isRemote && !yield(cl.Members[i], host) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // renewFetchedFiles renews the service's copies of files on other machines, on which it cannot log in. A failure is

@@ -22,7 +22,7 @@ import (
 )
 
 func newConfigCheckCommand(env *wiring.Env) *cobra.Command {
-	var offline bool
+	var offline, fileOnly bool
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Check the configuration, and all endpoints, hosts and stores in it",
@@ -35,18 +35,66 @@ the checks of a restore without changing the cluster. The answer is stored besid
 
 Exit code 2 if the configuration has a mistake, 3 if it has none and a restore would not work.`,
 		Args: env.ExactArgs(),
-		RunE: func(cmd *cobra.Command, _ []string) error { return runConfigCheck(cmd.Context(), env, offline) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case fileOnly:
+				return checkFileAlone(env)
+			case offline:
+				return checkConfigTo(cmd.Context(), env, depthFiles)
+			}
+			return checkConfigTo(cmd.Context(), env, depthReadiness)
+		},
 	}
 	cmd.Flags().BoolVar(&offline, "offline", false, "connect to nothing")
+	cmd.Flags().BoolVar(&fileOnly, "file-only", false,
+		"connect to nothing, and need none of the files and variables that the configuration names")
 	return cmd
 }
 
-func runConfigCheck(ctx context.Context, env *wiring.Env, offline bool) error {
-	env.ReportsDisks = true
-	if offline {
-		return checkConfigTo(ctx, env, depthFiles)
+// checkFileAlone checks only the text of the configuration, as for a template on another machine.
+func checkFileAlone(env *wiring.Env) error {
+	path, err := config.Find(env.ConfigFile)
+	if err != nil {
+		return err
 	}
-	return checkConfigTo(ctx, env, depthReadiness)
+	var problems config.Problems
+	err = config.CheckAlone(path)
+	if err != nil && !errors.As(err, &problems) {
+		return err
+	}
+
+	if env.JSON() {
+		if err := env.PrintJSON(newCheckedConfig(path, problems, nil)); err != nil {
+			return err
+		}
+	}
+	if len(problems) > 0 {
+		return reportProblems(env, path, problems)
+	}
+	if !env.JSON() {
+		fmt.Fprintf(env.Out, "%s: ok, only the file itself was checked\n", path)
+	}
+	return nil
+}
+
+// checkedConfig is the JSON contract of config check.
+type checkedConfig struct {
+	File      string              `json:"file"`
+	OK        bool                `json:"ok"`
+	Problems  config.Problems     `json:"problems"`
+	Readiness []*readiness.Result `json:"readiness"`
+}
+
+func newCheckedConfig(path string, problems config.Problems, results []*readiness.Result) checkedConfig {
+	return checkedConfig{File: path, OK: len(problems) == 0, Problems: append(config.Problems{}, problems...),
+		Readiness: append([]*readiness.Result{}, results...)}
+}
+
+// reportProblems prints the mistakes of a configuration, and returns their exit code.
+func reportProblems(env *wiring.Env, path string, problems config.Problems) error {
+	fmt.Fprintln(env.Prose(env.Err), problems.Error())
+	env.PrintNote("%s: %s", path, catalog.Count(len(problems), "problem"))
+	return cli.CodeError{Code: cli.ExitUsage}
 }
 
 // A checkDepth is how far a configuration is checked. Each includes those before it.
@@ -69,6 +117,7 @@ func checkConfigTo(ctx context.Context, env *wiring.Env, depth checkDepth) error
 	if err != nil {
 		return err
 	}
+	env.UseEnvironment(path)
 	var problems config.Problems
 	cfg, err := config.Load(path, os.LookupEnv)
 	if err != nil && !errors.As(err, &problems) {
@@ -104,8 +153,7 @@ func checkConfigTo(ctx context.Context, env *wiring.Env, depth checkDepth) error
 		return context.Cause(ctx)
 	}
 	if env.JSON() {
-		if err := env.PrintJSON(map[string]any{"ok": len(problems) == 0, "file": path,
-			"problems": append(config.Problems{}, problems...), "readiness": results}); err != nil {
+		if err := env.PrintJSON(newCheckedConfig(path, problems, results)); err != nil {
 			return err
 		}
 	}
@@ -114,9 +162,10 @@ func checkConfigTo(ctx context.Context, env *wiring.Env, depth checkDepth) error
 		env.PrintNote("warning: %v", problems)
 		return errMemberAway
 	case len(problems) > 0:
-		fmt.Fprintln(env.Prose(env.Err), problems.Error())
-		env.PrintNote("%s: %s", path, catalog.Count(len(problems), "problem"))
-		return cli.CodeError{Code: cli.ExitUsage}
+		if offline && config.CheckAlone(path) == nil {
+			env.PrintNote("The file itself has no mistake, and passes --file-only. On this machine:")
+		}
+		return reportProblems(env, path, problems)
 	case slices.ContainsFunc(results, (*readiness.Result).HasFailed):
 		env.PrintNote("%s has no mistake, but a restore would not work as it should", path)
 		return cli.CodeError{Code: cli.ExitPartly}
@@ -124,8 +173,11 @@ func checkConfigTo(ctx context.Context, env *wiring.Env, depth checkDepth) error
 		return nil
 	}
 	how := "every endpoint, host and store answers"
-	if offline {
+	switch {
+	case offline:
 		how = "nothing was connected to"
+	case slices.ContainsFunc(cfg.Sorted(), lacksMembers):
+		how = "every endpoint and store answers, but members are not configured"
 	}
 	fmt.Fprintf(env.Out, "%s: ok, %s, %s, %s\n", path, catalog.Count(len(cfg.Clusters), "cluster"),
 		catalog.Count(len(cfg.Stores), "store"), how)

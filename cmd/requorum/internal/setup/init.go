@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,7 +16,6 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/k8s/distribution"
-	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
@@ -41,17 +39,17 @@ func NewInitCommand(env *wiring.Env) *cobra.Command {
 		Long: `Run it on a machine with an etcd member, or give --endpoints. It reads how etcd runs there, asks etcd for the
 other members, and inspects those that it can reach by SSH. Then it writes requorum.yaml, or
 /etc/requorum/requorum.yaml for root if the package is installed; -c names another file. It asks only where to
-store backups, and whether to encrypt them. At last it checks the configuration, takes the first backup and prints
-the next steps. Backups are signed with a new key, requorum-signing.key.
+store backups, and whether to encrypt them, and tests the store before it writes anything. At last it checks the
+configuration, and takes the first backup. Backups are signed with a new key, requorum-signing.key.
 
 With the package, it enables the service, which takes that backup. First it names the secrets that the service
 needs, and asks; without a terminal, give --share-secrets. It shares no temporary credentials, and no access to SSH.
 It also asks whether a timer may check daily, as root, that a restore would work; without a terminal, give
 --daily-check. Exit code 3 means that the service, the daily check or a restore would fail.
 
-Repeat it to start the service, or to add the members to any configuration without them: keys and settings stay. It
-changes nothing in etcd. The cluster is called etcd unless you give another name. A new name adds a cluster to the
-configuration, by default with the stores and keys of the first one.`,
+If you repeat it, it does only what is left, such as starting the service or adding the members: keys and settings
+stay. It changes nothing in etcd. The cluster is called etcd unless you give another name. A new name adds a cluster
+to the configuration, by default with the stores and keys of the first one.`,
 		Example: `  requorum init
   requorum init dcs --store /mnt/backups --encrypt
   requorum init dcs --store s3://backups --encrypt --share-secrets --daily-check
@@ -69,7 +67,7 @@ configuration, by default with the stores and keys of the first one.`,
 	flags.Lookup("store").Usage = "where to store backups: a directory or the `URL` of a bucket, " +
 		"s3://bucket/prefix?region=…; may be repeated"
 	flags.Lookup("recipient").Usage = "encrypt to this age `RECIPIENT` instead of a new key; may be repeated"
-	flags.BoolVar(&f.encrypt, "encrypt", false, "create a key, requorum.key, and encrypt backups with it")
+	flags.BoolVar(&f.encrypt, "encrypt", false, "encrypt backups with requorum.key, which is created unless it exists")
 	flags.BoolVar(&f.unencrypted, "unencrypted", false, "do not encrypt backups")
 	flags.BoolVar(&f.shareSecrets, "share-secrets", false,
 		"do not ask before the service or cron gets the store's credentials and etcd's TLS files")
@@ -90,8 +88,9 @@ type initialized struct {
 	Cluster string `json:"cluster"`
 	Backup  string `json:"backup"`
 	Restore bool   `json:"restore"` // the file names all members, so that a restore can be planned
-	Service bool   `json:"service"` // the service has taken the backup, and is enabled
+	Service bool   `json:"service"` // the service is enabled, and works
 	Timer   bool   `json:"timer"`   // the daily check is enabled
+	Changed bool   `json:"changed"` // false if everything was set up before
 
 	Distribution distribution.Name `json:"distribution,omitempty"` // that restores the cluster
 }
@@ -101,15 +100,15 @@ func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) err
 	if f.dailyCheck && setup.ServiceFor(env.ConfigFile) == nil {
 		return cli.Usage("--daily-check needs root, the package, and its configuration /etc/requorum/requorum.yaml")
 	}
+	env.UseEnvironment(env.ConfigFile)
+
 	if cfg := loadToExtend(env, name); cfg != nil {
 		return initAnother(ctx, env, cfg, name, f)
 	}
-	if canContinueInit(env, name, f) {
+	if _, err := os.Lstat(env.ConfigFile); !errors.Is(err, fs.ErrNotExist) {
 		return initAgain(ctx, env, name, f)
 	}
-	if err := refuseExisting(env.ConfigFile, "a new name adds a cluster, and -c FILE writes another file"); err != nil {
-		return err
-	}
+
 	name = cmp.Or(name, "etcd")
 	if err := f.validate(cli.IsTerminal(env.In)); err != nil {
 		return err
@@ -134,10 +133,14 @@ func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) err
 	if os.Geteuid() != 0 { // the default is for root
 		d.SpoolDir = string(cfg.SpoolDir)
 	}
+	if err := tryStores(ctx, f.Stores); err != nil {
+		return err
+	}
+
 	if err := savePassword(env.App, &d, "requorum.password"); err != nil {
 		return err
 	}
-	if err := createKeys(env.App, &d, f); err != nil {
+	if err := provideKeys(env.App, &d, f); err != nil {
 		return err
 	}
 	if err := disk.WriteNew(env.ConfigFile, []byte(d.Text())); err != nil {
@@ -167,57 +170,10 @@ func inspectForInit(ctx context.Context, env *wiring.Env, cfg *config.Config, na
 	return found, undo, nil
 }
 
-// savePassword writes the password of a draft, if it has one, to a file with this name beside the configuration.
-func savePassword(a *cli.App, d *setup.Draft, name string) error {
-	if d.Password == "" {
-		return nil
-	}
-	d.PasswordFile = filepath.Join(filepath.Dir(a.ConfigFile), name)
-	if err := refuseExisting(d.PasswordFile, "to use it again, give --username and --password-file"); err != nil {
-		return err
-	}
-	if err := disk.WriteNew(d.PasswordFile, []byte(d.Password)); err != nil {
-		return err
-	}
-	a.PrintNote("wrote the password to %s", d.PasswordFile)
-	return nil
-}
-
-// keyName is the name of a new identity, beside the configuration.
-const keyName = "requorum.key"
-
-func keyPath(a *cli.App) string { return filepath.Join(filepath.Dir(a.ConfigFile), keyName) }
-
-// createKeys writes the signing key and, to encrypt, an identity that names the signer.
-func createKeys(a *cli.App, d *setup.Draft, f initFlags) error {
-	private, signer, err := setup.NewSigningKey()
-	if err != nil {
-		return err
-	}
-	if f.encrypt {
-		if err := refuseExisting(keyPath(a), "to use it again, give --recipient with the recipient in its "+
-			"second line"); err != nil {
-			return err
-		}
-		key, err := seal.NewKey()
-		if err != nil {
-			return err
-		}
-		if err := disk.WriteNew(keyPath(a), append(identityFile(key), signer.Comment()...)); err != nil {
-			return err
-		}
-		d.Recipients, d.IdentityFile = []string{key.Recipient}, keyName
-	} else {
-		printSigner(a, signer)
-	}
-	path := setup.SigningKeyPath(a.ConfigFile)
-	d.SigningKey, d.Signers = filepath.Base(path), []config.Signer{signer}
-	return disk.WriteNew(path, private)
-}
-
 // finishInit continues after the files of a draft are written.
 func finishInit(ctx context.Context, env *wiring.Env, d setup.Draft, f initFlags) error {
-	result := initialized{File: env.ConfigFile, Cluster: d.Cluster, Restore: d.Complete(), Distribution: d.Distribution()}
+	result := initialized{File: env.ConfigFile, Cluster: d.Cluster, Restore: d.Complete(), Changed: true,
+		Distribution: d.Distribution()}
 	if len(d.Signers) > 0 {
 		result.Signer = string(d.Signers[0])
 	}
@@ -240,7 +196,7 @@ func finishInit(ctx context.Context, env *wiring.Env, d setup.Draft, f initFlags
 		noteOtherBackups(ctx, env, d.Cluster, f.Stores)
 		env.PrintNote("etcd does not serve here, so there is no backup yet. Next: %srepair %s", env.CommandPrefix(),
 			d.Cluster)
-		if canContinueInit(env, d.Cluster, f) {
+		if f.cron || setup.ServiceFor(env.ConfigFile) != nil {
 			env.PrintNote("Afterwards: %s", repeatInit(env.App, d.Cluster, f))
 		}
 		if env.JSON() {
@@ -249,17 +205,6 @@ func finishInit(ctx context.Context, env *wiring.Env, d setup.Draft, f initFlags
 		return cli.CodeError{Code: cli.ExitPartly}
 	}
 	return firstBackup(ctx, env, result, f)
-}
-
-// refuseExisting returns an error if a file exists.
-func refuseExisting(path, advice string) error {
-	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-		if err == nil {
-			err = cli.Usage("%s exists and is not overwritten; %s", path, advice)
-		}
-		return err
-	}
-	return nil
 }
 
 // validate returns an error if flags contradict each other, or if a flag is missing and there is no terminal for the

@@ -3,7 +3,6 @@ package setup
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
@@ -13,21 +12,6 @@ import (
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/setting"
 )
-
-// canContinueInit reports whether the configuration has a cluster without members, is that of the installed
-// service, or is from an earlier init that may have left something to do for cron.
-func canContinueInit(env *wiring.Env, name string, f initFlags) bool {
-	_, err := os.Stat(env.ConfigFile)
-	if err == nil && setup.ServiceFor(env.ConfigFile) != nil || f.cron && setup.IsFromInit(env.ConfigFile) {
-		return true
-	}
-	cfg, err := env.Load()
-	if err != nil {
-		return false
-	}
-	cl, err := cfg.Cluster(name)
-	return err == nil && lacksMembers(cl)
-}
 
 func lacksMembers(cl *config.Cluster) bool {
 	return len(cl.Members) == 0 && cl.StatefulSet == nil && cl.Distribution == ""
@@ -64,56 +48,86 @@ func initAgain(ctx context.Context, env *wiring.Env, name string, f initFlags) e
 	if !lacksMembers(cl) {
 		return firstBackup(ctx, env, result, f)
 	}
-	d, err := addMembers(ctx, env, t, f)
+	return initWithoutMembers(ctx, t, result, f)
+}
+
+// initWithoutMembers inspects the configured cluster, also if it does not serve. It writes the members if it has seen
+// them all.
+func initWithoutMembers(ctx context.Context, t *wiring.Target, result initialized, f initFlags) error {
+	env, name := t.Env, t.Cluster.Name
+	d, err := draftMembers(ctx, t, f)
 	if err != nil {
 		return err
 	}
-	switch result.Restore = d.Complete(); {
-	case d.Distribution() != "":
+	if d.Distribution() != "" {
 		return cli.Usage("%s restores this etcd itself, so it gets no members: add `distribution: %[1]s` to cluster %s in %s",
-			d.Distribution(), cl.Name, env.ConfigFile)
-	case setup.IsFromInit(env.ConfigFile) && !d.IsDead():
-		return firstBackup(ctx, env, result, f)
-	case !d.Complete():
+			d.Distribution(), name, env.ConfigFile)
+	}
+
+	// Another program may keep a file that init has not written, and would undo the change at each run.
+	isOwn := setup.IsFromInit(env.ConfigFile)
+	mayEdit := isOwn || d.IsDead() || cli.IsTerminal(env.In)
+	if d.Complete() && mayEdit {
+		if err := addMembers(ctx, t, d); err != nil {
+			return err
+		}
+		result.Restore, result.Changed = true, true
+	}
+
+	switch {
+	case !result.Restore && d.IsDead():
 		fmt.Fprint(env.Err, d.MembersText())
 		return fmt.Errorf("%s is not changed: repair what the warnings name and repeat this, or complete these lines and "+
-			"add them to cluster %s", env.ConfigFile, cl.Name)
+			"add them to cluster %s", env.ConfigFile, name)
+
+	case !result.Restore && !isOwn:
+		env.PrintNote("warning: %s is not changed. A restore by one command needs these lines in cluster %s:",
+			env.ConfigFile, name)
+		fmt.Fprint(env.Err, d.MembersText())
+		return firstBackup(ctx, env, result, f)
+
+	case !d.IsDead():
+		return firstBackup(ctx, env, result, f)
+
 	case env.JSON():
 		return env.PrintResult(result, nil)
 	}
-	fmt.Fprintf(env.Out, "%s has its members now. Next: %srepair %[1]s\n", cl.Name, env.CommandPrefix())
+	fmt.Fprintf(env.Out, "%s has its members now. Next: %srepair %[1]s\n", name, env.CommandPrefix())
 	return nil
 }
 
-// addMembers inspects the configured cluster, also if it does not serve. It writes the members if it has seen them all.
-func addMembers(ctx context.Context, env *wiring.Env, t *wiring.Target, f initFlags) (d setup.Draft, err error) {
+// draftMembers finds out how the members of a configured cluster run.
+func draftMembers(ctx context.Context, t *wiring.Target, f initFlags) (setup.Draft, error) {
 	cl := t.Cluster
 	reach := config.Flags{Cluster: cl.Name, Endpoints: setting.Texts(cl.Endpoints), Username: cl.Username,
 		Password: cl.Password.Reveal(), PasswordFile: string(cl.PasswordFile)}
 	if cl.TLS != nil {
 		reach.TLS = *cl.TLS
 	}
-	found, err := env.InspectCluster(ctx, reach,
+
+	found, err := t.InspectCluster(ctx, reach,
 		setup.Search{DataDir: f.dataDir, InOutage: true, SSHUser: f.sshUser, Configured: t.Config})
 	if err != nil {
-		return d, err
+		return setup.Draft{}, err
 	}
-	env.PrintNote("%s", found)
-	if d = found.Draft(reach, wiring.Hostname()); !d.Complete() {
-		return d, nil
-	}
+	t.PrintNote("%s", found)
+	return found.Draft(reach, wiring.Hostname()), nil
+}
+
+// addMembers writes the members of a complete draft into the configuration.
+func addMembers(ctx context.Context, t *wiring.Target, d setup.Draft) error {
 	old, err := disk.ReadFile(t.Config.File)
 	if err != nil {
-		return d, err
+		return err
 	}
 	text, err := d.AddMembers(old)
 	if err == nil {
-		text, err = d.AddControlPlane(text, cl)
+		text, err = d.AddControlPlane(text, t.Cluster)
 	}
 	if err != nil {
-		return d, fmt.Errorf("edit %s: %w", t.Config.File, err)
+		return fmt.Errorf("edit %s: %w", t.Config.File, err)
 	}
-	return d, saveConfig(ctx, t, old, text)
+	return saveConfig(ctx, t, old, text)
 }
 
 // findContradiction returns a flag that asks for something else than the configuration has, or "".

@@ -3,7 +3,9 @@ package setup
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
@@ -46,11 +48,15 @@ func initAnother(ctx context.Context, env *wiring.Env, cfg *config.Config, name 
 				cfg.File, cl.Name)
 		}
 	}
+	if err := tryStores(ctx, findNewStores(cfg, f.Stores)); err != nil {
+		return err
+	}
+
 	d := found.Draft(f.ConfigFlags(name), wiring.Hostname())
 	d.IsForCron = f.cron
 	if sharesKeys {
 		d.ShareKeys(first)
-	} else if err := createKeys(env.App, &d, f); err != nil {
+	} else if err := provideKeys(env.App, &d, f); err != nil {
 		return err
 	}
 	if err := savePassword(env.App, &d, "requorum-"+name+".password"); err != nil {
@@ -68,6 +74,13 @@ func initAnother(ctx context.Context, env *wiring.Env, cfg *config.Config, name 
 		return err
 	}
 	return finishInit(ctx, env, d, f)
+}
+
+// findNewStores returns the URLs of the stores that a configuration lacks. The others can have their credentials in it.
+func findNewStores(cfg *config.Config, urls []string) []string {
+	configured := slices.Collect(maps.Keys(cfg.Stores))
+	isConfigured := func(url string) bool { return setup.FindStore(cfg, configured, url) != "" }
+	return slices.DeleteFunc(slices.Clone(urls), isConfigured)
 }
 
 // askFingerprint asks the cluster at some endpoints or, if they are nil, at the configured ones.

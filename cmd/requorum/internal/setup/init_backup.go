@@ -17,74 +17,131 @@ import (
 	"github.com/requorum/requorum/internal/text/advice"
 )
 
-// firstBackup checks the new configuration, has a backup taken with it, and prints what to do next. If a service is
+// firstBackup checks the configuration, has a backup taken with it, and prints what to do next. If a service is
 // installed, it takes the backup, which proves that it works.
 func firstBackup(ctx context.Context, env *wiring.Env, result initialized, f initFlags) error {
-	service := setup.ServiceFor(env.ConfigFile)
 	if err := createServiceDirs(env, result.Cluster); err != nil {
 		return err
 	}
 	checked := checkNewConfig(ctx, env)
 	if checked != nil && !errors.Is(checked, errMemberAway) {
-		next := fmt.Sprintf("%sconfig check && %[1]sbackup %s", env.CommandPrefix(), result.Cluster)
-		if canContinueInit(env, result.Cluster, f) {
-			next = repeatInit(env.App, result.Cluster, f)
-		}
-		env.PrintNote("correct %s, then: %s", env.ConfigFile, next)
+		env.PrintNote("correct %s, then: %s", env.ConfigFile, repeatInit(env.App, result.Cluster, f))
 		return checked
 	}
 	noteOtherBackups(ctx, env, result.Cluster, f.Stores)
 
-	var taken backup.Result
-	var err, obstacle, failure error
-	switch {
-	case f.cron:
-		obstacle = handOver(ctx, env, result.Cluster, nil, f)
-	case service != nil:
-		if obstacle = handOver(ctx, env, result.Cluster, service, f); obstacle == nil {
-			taken, failure = backUpByService(ctx, env, result.Cluster, service)
-		}
+	b, err := startBackups(ctx, env, result.Cluster, f)
+	if b.ID == "" {
+		return err
 	}
+	b.print(env, result.Cluster)
+	result.Backup, result.Service = b.ID, b.isByService
+	result.Changed = result.Changed || !b.isEarlier
+
+	end := ending{initialized: result, flags: f, isUnfinished: b.obstacle != nil || b.failure != nil}
+	left := cmp.Or(setUpReadiness(ctx, env, &end), checked)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if result.Service = taken.ID != ""; !result.Service {
-		if taken, err = backUpHere(ctx, env, result.Cluster); taken.ID == "" {
-			return err
-		}
-	}
-	result.Backup = taken.ID
-	if !env.JSON() {
-		_ = backups.PrintBackup(env.App, taken, nil) // which returns only the given error
-	}
-	switch {
-	case result.Service && failure != nil:
-		env.PrintNote("warning: the service runs, but its backup is not complete: %v", failure)
-	case result.Service:
-		env.PrintNote("the service has taken this backup, and is enabled")
-	case failure != nil:
-		env.PrintNote("warning: the service has failed, so no further backups are taken: %v\nIts log: journalctl -u "+
-			"requorum. It reads variables, such as HTTPS_PROXY, from /etc/requorum/environment.", failure)
-	case obstacle != nil:
-		env.PrintNote("warning: no further backups are set up: %v", obstacle)
-	}
-	left := cmp.Or(setUpReadiness(ctx, env, &result, f), checked)
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	if err == nil && (failure != nil || left != nil) {
+	if err == nil && (b.failure != nil || left != nil) {
 		err = cli.CodeError{Code: cli.ExitPartly}
 	}
-	if !env.JSON() {
-		printNextSteps(env.App, result, f, obstacle != nil || failure != nil)
+
+	if !env.JSON() && !env.IsRemedy {
+		end.print(env.App)
 	}
 	if left != nil {
 		fmt.Fprintf(env.Prose(env.Err), "warning: %v\n", left) // also with --quiet
 	}
 	if env.JSON() {
-		return env.PrintResult(result, err)
+		return env.PrintResult(end.initialized, err)
 	}
 	return err
+}
+
+// A proof is the backup that shows that a set-up works.
+type proof struct {
+	backup.Result
+	isEarlier   bool // it existed before, and only its ID is set
+	isByService bool
+
+	obstacle error // why the service or cron has not got what it needs
+	failure  error // of the service
+}
+
+// startBackups prepares the service or cron, and returns a backup. Without one, its ID is empty. It takes none if
+// nothing has changed since the last one.
+func startBackups(ctx context.Context, env *wiring.Env, name string, f initFlags) (p proof, err error) {
+	service := setup.ServiceFor(env.ConfigFile)
+	if f.cron {
+		service = nil
+	}
+
+	hasHandedOver := false
+	if f.cron || service != nil {
+		hasHandedOver, p.obstacle = handOver(ctx, env, name, service, f)
+	}
+	usesService := service != nil && p.obstacle == nil
+
+	t, err := env.Target(name) // with what was handed over
+	if err != nil {
+		return p, err
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return p, err
+	}
+
+	needsStart := usesService && !service.IsWorking(ctx, t.Config, t.Cluster)
+	if !hasHandedOver && !needsStart {
+		p.ID = setup.FindCurrentBackup(ctx, t.Config, repo)
+	}
+	if p.ID != "" {
+		p.isEarlier, p.isByService = true, usesService
+		_, err = setup.ReloadService(ctx, env.ConfigFile) // it may have started before the last edit
+		return p, err
+	}
+
+	if usesService {
+		env.PrintNote("starting the service, and waiting for its backup; journalctl -fu requorum shows its log")
+		p.Result, p.failure = service.BackUp(ctx, t.Config, t.Cluster, repo)
+		p.isByService = p.ID != ""
+	}
+	if ctx.Err() != nil {
+		return proof{}, context.Cause(ctx)
+	}
+	if p.isByService {
+		return p, nil
+	}
+
+	defer env.Reporter.Close()
+	p.Result, err = t.Take(ctx, repo, wiring.TakeFlags{}, env.Reporter)
+	return p, err
+}
+
+// print shows the backup, and whether further ones will be taken.
+func (p proof) print(env *wiring.Env, name string) {
+	switch {
+	case env.JSON():
+	case p.isEarlier:
+		fmt.Fprintf(env.Out, "%s: nothing has changed since backup %s\n", name, p.ID)
+	default:
+		_ = backups.PrintBackup(env.App, p.Result, nil) // which returns only the given error
+	}
+
+	switch {
+	case p.isByService && p.isEarlier:
+		env.PrintNote("the service runs, and is enabled")
+	case p.isByService && p.failure != nil:
+		env.PrintNote("warning: the service runs, but its backup is not complete: %v", p.failure)
+	case p.isByService:
+		env.PrintNote("the service has taken this backup, and is enabled")
+	case p.failure != nil:
+		env.PrintNote("warning: the service has failed, so no further backups are taken: %v\nIts log: journalctl -u "+
+			"requorum. Of the variables of this shell, it has only those in /etc/requorum/environment.", p.failure)
+	case p.obstacle != nil:
+		env.PrintNote("warning: no further backups are set up: %v", p.obstacle)
+	}
 }
 
 // createServiceDirs creates the directories of an installed service, before a command of root would.
@@ -96,39 +153,14 @@ func createServiceDirs(env *wiring.Env, name string) error {
 	return nil
 }
 
-func backUpHere(ctx context.Context, env *wiring.Env, name string) (backup.Result, error) {
-	t, err := env.Target(name)
-	if err != nil {
-		return backup.Result{}, err
-	}
-	repo, err := t.Repository(ctx)
-	if err != nil {
-		return backup.Result{}, err
-	}
-	defer env.Reporter.Close()
-	return t.Take(ctx, repo, wiring.TakeFlags{}, env.Reporter)
-}
-
-// backUpByService starts the service, and returns its backup. A backup that is not complete comes with an error.
-func backUpByService(ctx context.Context, env *wiring.Env, name string, service *setup.Service) (backup.Result, error) {
-	t, err := env.Target(name)
-	if err != nil {
-		return backup.Result{}, err
-	}
-	repo, err := t.Repository(ctx)
-	if err != nil {
-		return backup.Result{}, err
-	}
-	env.PrintNote("starting the service, and waiting for its backup")
-	return service.BackUp(ctx, t.Config, t.Cluster, repo)
-}
-
 // handOver gives the service, or cron if service is nil, what it lacks. It names each secret, and asks first.
-func handOver(ctx context.Context, env *wiring.Env, name string, service *setup.Service, f initFlags) error {
+func handOver(ctx context.Context, env *wiring.Env, name string, service *setup.Service,
+	f initFlags) (hasChanged bool, _ error) {
 	t, err := env.Target(name)
 	if err != nil {
-		return err
+		return false, err
 	}
+
 	confirm := func(receiver string, secrets []string) error {
 		fmt.Fprintf(env.Prose(env.Err), "%s needs:\n  %s\n", receiver, strings.Join(secrets, "\n  ")) // also with --quiet
 		if f.shareSecrets {
@@ -136,13 +168,19 @@ func handOver(ctx context.Context, env *wiring.Env, name string, service *setup.
 		}
 		return askToShare(ctx, env.App, receiver)
 	}
-	return setup.HandOver(ctx, t.Config, t.Cluster, service, t.StoredFiles(), confirm)
+
+	handed, err := setup.HandOver(ctx, t.Config, t.Cluster, service, t.StoredFiles(), confirm)
+	if len(handed.Variables) > 0 {
+		env.PrintNote("saved %s in %s", strings.Join(handed.Variables, ", "), config.EnvironmentFile(env.ConfigFile))
+	}
+	return handed.IsAny, err
 }
 
 // askToShare returns an error unless a person agrees that the receiver gets the secrets.
 func askToShare(ctx context.Context, a *cli.App, receiver string) error {
 	if !cli.IsTerminal(a.In) {
-		return fmt.Errorf("%s needs secrets, and there is no terminal to ask on: give --share-secrets", receiver)
+		return fmt.Errorf("%s needs secrets, and there is no terminal to ask on, so none was saved: give --share-secrets",
+			receiver)
 	}
 	agrees, err := askYes(ctx, a, "Share them?")
 	if err == nil && !agrees {
@@ -165,53 +203,6 @@ func checkNewConfig(ctx context.Context, env *wiring.Env) error {
 	}
 	defer func() { env.Out, env.Output = out, output }()
 	return checkConfigTo(ctx, env, depthConnections) // readiness needs a backup
-}
-
-// repeatInit returns the command that continues this init.
-func repeatInit(a *cli.App, name string, f initFlags) string {
-	command := a.CommandPrefix() + "init " + name
-	if f.cron {
-		command += " --cron"
-	}
-	if f.dailyCheck {
-		command += " --daily-check"
-	}
-	if f.shareSecrets || !cli.IsTerminal(a.In) && (f.cron || setup.ServiceFor(a.ConfigFile) != nil) {
-		command += " --share-secrets"
-	}
-	return command
-}
-
-// printNextSteps prints the commands that a person probably wants now. isUnfinished means that the service or cron
-// still lacks something.
-func printNextSteps(a *cli.App, result initialized, f initFlags, isUnfinished bool) {
-	a.PrintNote("\nNext:")
-	if !result.Restore && result.Distribution == "" {
-		a.PrintNote("  complete members in %s, or repair what the warnings name and repeat init: a restore needs them",
-			a.ConfigFile)
-	}
-	command := a.CommandPrefix()
-	next := [][2]string{
-		{command + "restore " + result.Cluster + " --plan", "show what a restore would do"},
-		{command + "drill " + result.Cluster, "rehearse a restore; schedules.drill repeats it"},
-	}
-	switch {
-	case isUnfinished:
-		next = append(next, [2]string{repeatInit(a, result.Cluster, f), "finish the set-up"})
-	case f.cron:
-		next = append(next, [2]string{"crontab -e", "add these lines:"})
-	case !result.Service:
-		next = append(next, [2]string{command + "serve", "take a backup every hour: run it as a service"})
-	case result.Restore && !result.Timer:
-		next = append(next, [2]string{command + "init " + result.Cluster + " --daily-check",
-			"check daily whether a restore would work"})
-	}
-	for _, n := range next {
-		a.PrintNote("  %-*s  # %s", max(len(next[0][0]), len(next[len(next)-1][0])), n[0], n[1])
-	}
-	if f.cron && !isUnfinished {
-		fmt.Fprintln(a.Out, setup.Crontab(a.ConfigFile, result.Cluster)) // no prose, whose long lines are broken
-	}
 }
 
 // noteOtherBackups names the clusters in the stores that the new configuration lacks, such as that of earlier backups

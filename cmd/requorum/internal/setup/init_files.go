@@ -1,0 +1,136 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/configcheck"
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/sys/disk"
+)
+
+// This file has what init writes beside the configuration, and what it tests before.
+
+// tryStores returns an error if a store of the flags does not work, so that init writes no configuration with it.
+func tryStores(ctx context.Context, urls []string) error {
+	if len(urls) == 0 {
+		return nil
+	}
+	cfg, err := config.FromFlags(config.Flags{Stores: urls})
+	if err != nil {
+		return err
+	}
+
+	var causes []string
+	for _, p := range configcheck.ProbeStores(ctx, cfg) {
+		causes = append(causes, strings.TrimSuffix(p.What+"; "+p.Advice, "; "))
+	}
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case len(causes) > 0:
+		return cli.Usage("--store: %s\nNothing was written: correct that, and repeat init", strings.Join(causes, "\n"))
+	}
+	return nil
+}
+
+// savePassword writes the password of a draft, if it has one, to a file with this name beside the configuration.
+func savePassword(a *cli.App, d *setup.Draft, name string) error {
+	if d.Password == "" {
+		return nil
+	}
+
+	d.PasswordFile = filepath.Join(filepath.Dir(a.ConfigFile), name)
+	if saved, err := disk.ReadFile(d.PasswordFile); err == nil && string(saved) == d.Password {
+		return nil
+	}
+	if err := refuseExisting(d.PasswordFile, "to use it again, give --username and --password-file"); err != nil {
+		return err
+	}
+
+	if err := disk.WriteNew(d.PasswordFile, []byte(d.Password)); err != nil {
+		return err
+	}
+	a.PrintNote("wrote the password to %s", d.PasswordFile)
+	return nil
+}
+
+// keyName is the name of a new identity, beside the configuration.
+const keyName = "requorum.key"
+
+func keyPath(a *cli.App) string { return filepath.Join(filepath.Dir(a.ConfigFile), keyName) }
+
+// provideKeys gives a draft a signing key and, to encrypt, an identity that names the signer. It keeps those of an
+// earlier init, because backups may need them.
+func provideKeys(a *cli.App, d *setup.Draft, f initFlags) error {
+	if !f.encrypt {
+		return createNamedSigner(a, d)
+	}
+
+	earlier, err := setup.FindEarlierKeys(keyPath(a))
+	if err != nil {
+		return cli.Usage("%s exists and is not overwritten, but it cannot be used: %v", keyPath(a), err)
+	}
+	if earlier == nil {
+		return createKeys(a, d)
+	}
+
+	a.PrintNote("using the existing key %s", keyPath(a))
+	d.Recipients, d.IdentityFile = []string{earlier.Recipient}, keyName
+	if earlier.SigningKey == "" {
+		return createNamedSigner(a, d)
+	}
+	d.SigningKey, d.Signers = filepath.Base(earlier.SigningKey), []config.Signer{earlier.Signer}
+	return nil
+}
+
+// createKeys writes a signing key, and an identity that names it.
+func createKeys(a *cli.App, d *setup.Draft) error {
+	key, err := seal.NewKey()
+	if err != nil {
+		return err
+	}
+	if err := createSigner(a, d); err != nil {
+		return err
+	}
+
+	d.Recipients, d.IdentityFile = []string{key.Recipient}, keyName
+	return disk.WriteNew(keyPath(a), append(identityFile(key), d.Signers[0].Comment()...))
+}
+
+// createNamedSigner writes a signing key, and prints its public half, because no identity names it.
+func createNamedSigner(a *cli.App, d *setup.Draft) error {
+	if err := createSigner(a, d); err != nil {
+		return err
+	}
+	printSigner(a, d.Signers[0])
+	return nil
+}
+
+func createSigner(a *cli.App, d *setup.Draft) error {
+	private, signer, err := setup.NewSigningKey()
+	if err != nil {
+		return err
+	}
+
+	path := setup.SigningKeyPath(a.ConfigFile)
+	d.SigningKey, d.Signers = filepath.Base(path), []config.Signer{signer}
+	return disk.WriteNew(path, private)
+}
+
+// refuseExisting returns an error if a file exists.
+func refuseExisting(path, advice string) error {
+	_, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return cmp.Or(err, cli.Usage("%s exists and is not overwritten; %s", path, advice))
+}

@@ -1,0 +1,65 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/store/seal"
+)
+
+// EarlierKeys are those that an earlier init has left beside the configuration.
+type EarlierKeys struct {
+	Recipient string
+	// SigningKey is the file of a signer that the identity names, or "".
+	SigningKey string
+	Signer     config.Signer
+}
+
+// FindEarlierKeys returns the keys that belong to an identity file, or nil if that file does not exist.
+func FindEarlierKeys(identityFile string) (*EarlierKeys, error) {
+	if _, err := os.Lstat(identityFile); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+
+	identity, err := seal.ReadIdentityFile(identityFile)
+	if err != nil {
+		return nil, err
+	}
+	ids, err := identity.Parse()
+	if err != nil {
+		return nil, err
+	}
+	keys := &EarlierKeys{Recipient: seal.Recipient(ids[0])}
+	if keys.Recipient == "" {
+		return nil, fmt.Errorf("the recipient of %s is unknown", identityFile)
+	}
+
+	named, err := config.ReadSigners(nil, identity)
+	if err != nil {
+		return nil, err
+	}
+	for _, signer := range named {
+		if path := findSigningKey(filepath.Dir(identityFile), signer); path != "" {
+			keys.SigningKey, keys.Signer = path, signer
+		}
+	}
+	return keys, nil
+}
+
+// findSigningKey returns the file of a signer among those that [SigningKeyPath] has named in a directory, or "".
+func findSigningKey(dir string, signer config.Signer) string {
+	names, _ := fs.Glob(os.DirFS(dir), signingKeyStem+"*.key") // the pattern is valid
+	for _, name := range names {
+		path := filepath.Join(dir, name)
+		key, err := drills.ReadSigner(path)
+		if err == nil && key.Public().String() == string(signer) {
+			return path
+		}
+	}
+	return ""
+}
