@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -101,10 +102,12 @@ func fill(ctx context.Context, f *hang.File, r io.Reader) (fs.FileInfo, error) {
 	defer func() { go func() { _ = stop() }() }() // after an error, a sync may hang
 
 	err := copyChunks(ctx, f, r, syncer)
-	if syncErr := f.Do(ctx, func(*os.File) error { return stop() }); syncErr != nil {
-		return nil, syncErr // it explains why later writes fail
+	if errors.As(err, new(*sourceError)) {
+		return nil, err
 	}
-	if err != nil {
+
+	syncErr := f.Do(ctx, func(*os.File) error { return stop() })
+	if err := cmp.Or(syncErr, err); err != nil { // a failed sync explains why later writes fail
 		return nil, err
 	}
 
@@ -172,7 +175,8 @@ var errNoRename = errors.New("the file system can neither link nor rename a file
 
 // nameNew gives the file old the name new, in the safest way that the file system has. It returns fs.ErrExist if new is
 // there already.
-func nameNew(old, new string) (err error) {
+func nameNew(old, new string) error {
+	var err error
 	for _, name := range []func(old, new string) error{linkNew, renameNew, renameIfFree} {
 		if err = name(old, new); !isUnsupported(err) {
 			return err

@@ -3,19 +3,20 @@ package hang
 import (
 	"context"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// A File is an open file in a [Dir]. One goroutine uses it at a time.
+// A File is an open file in a [Dir]. Close can be called while another call runs.
 type File struct {
 	// Written is the number of bytes that the kernel may still have to write out. Calls get time for that.
 	Written int64
 
 	dir    *Dir
 	file   *os.File
-	gaveUp error // why a call was not waited for; it may still use the file
+	gaveUp atomic.Pointer[error] // why a call was not waited for; it may still use the file
 }
 
 // Open is [Ask] for a call that opens a file. The caller must close the file.
@@ -33,19 +34,22 @@ func Use[T any](ctx context.Context, f *File, call func(*os.File) (T, error)) (T
 		result T
 		err    error
 	}
-
-	var got answer
-	if f.gaveUp == nil {
-		limit := finishWithin + time.Duration(f.Written/slowestRate)*time.Second
-		got, f.gaveUp = run(ctx, f.dir, limit, func() (answer, error) {
-			result, err := call(f.file)
-			return answer{result, err}, nil
-		}, func(answer) {})
-	}
-	if f.gaveUp != nil {
-		return got.result, f.gaveUp
+	ask := func() (answer, error) {
+		result, err := call(f.file)
+		return answer{result, err}, nil
 	}
 
+	var none T
+	if earlier := f.gaveUp.Load(); earlier != nil {
+		return none, *earlier
+	}
+
+	limit := finishWithin + time.Duration(f.Written/slowestRate)*time.Second
+	got, err := run(ctx, f.dir, limit, ask, func(answer) {})
+	if err != nil {
+		f.gaveUp.Store(&err)
+		return none, err
+	}
 	return got.result, got.err
 }
 
@@ -61,7 +65,7 @@ func (f *File) Unlimited() *os.File { return f.file }
 // Close closes the file, in the background if it cannot wait.
 func (f *File) Close(ctx context.Context) error {
 	err := f.Do(ctx, (*os.File).Close)
-	if f.gaveUp != nil {
+	if f.gaveUp.Load() != nil {
 		go release(f.file)
 	}
 	return err
