@@ -67,7 +67,7 @@ cat backup; has backup "in store2, not encrypted"; has backup "$silent"
 rm faults; wait $backup || test $? = 3; ends 0 backup; ends 0 verify`).Exits(t, command.ExitOK)
 }
 
-// The service takes backups into the other store with no more than a call and a knock blocked, and returns to the mount.
+// The service takes backups into the other store without blocking further threads, and returns to the mount.
 func TestServiceBesideHungMount(t *testing.T) {
 	need.Tier(t, need.Nightly)
 	t.Parallel()

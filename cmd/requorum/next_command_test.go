@@ -58,6 +58,13 @@ func TestLastLineIsACommand(t *testing.T) {
 	}
 }
 
+func TestRefusalOfStoreHasItsRemedy(t *testing.T) {
+	got := reported(t, &storage.Error{Op: "put", Kind: storage.ErrRefused, Advice: "raise the limit"})
+	if strings.Contains(got, cli.RepairCause) || !strings.Contains(got, "first:  raise the limit") {
+		t.Errorf("the next step is not the advice of the store:\n%s", got)
+	}
+}
+
 func TestEachCauseIsPrintedOnce(t *testing.T) {
 	got := reported(t, errors.Join(failedPut("a", "read-only, request R1", "look; remount"),
 		failedPut("b", "read-only, request R2", "look; remount"), failedPut("c", "immutable", "")))

@@ -73,7 +73,8 @@ const RepairCause = "resolve this error"
 
 // choicesByKind returns the choices for an error of a package that knows no commands.
 func choicesByKind(err error) []advice.Choice {
-	list, isOfStore := advice.Run("list").Noting("shows the backups"), errors.As(err, new(*storage.Error))
+	list := advice.Run("list").Noting("shows the backups")
+	ofStore, isOfStore := errors.AsType[*storage.Error](err)
 	switch {
 	case adviceFor(err) != "":
 		return nil
@@ -91,6 +92,8 @@ func choicesByKind(err error) []advice.Choice {
 	case errors.Is(err, storage.ErrFull):
 		return []advice.Choice{advice.After("make room in the store"),
 			advice.Run("expire").With(advice.Switch("--now")).Losing("the backups that the retention does not keep")}
+	case isOfStore && errors.Is(ofStore.Kind, storage.ErrRefused): // this class says nothing about the remedy
+		return []advice.Choice{advice.After(cmp.Or(ofStore.Advice, RepairCause))}
 	case isOfStore:
 		return []advice.Choice{advice.After(RepairCause)}
 	}
