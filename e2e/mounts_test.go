@@ -53,7 +53,7 @@ func TestRepairBesideHungMount(t *testing.T) {
 	need.Tier(t, need.Nightly)
 	t.Parallel()
 	besideShare(t, `echo hang >faults; kill -9 $etcd; wait $etcd || true
-ends 0 repair --yes; has repair "waiting for the file system"; await 2379`).Exits(t, command.ExitOK)
+ends 3 repair --yes; has repair "waiting for the file system"; has repair "etcd is started on one"; await 2379`).Exits(t, command.ExitOK)
 }
 
 // The upload goes to the other store. A hung write does not keep child processes from starting.
