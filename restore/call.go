@@ -165,6 +165,13 @@ func fencedMachines(members []Placed, rebuilt, fenced []string) (machines []stri
 			others = append(others, known...)
 		}
 	}
+
+	// A member that the configuration no longer has is known only by its name.
+	for _, name := range fenced {
+		if !slices.Contains(machines, name) {
+			machines = append(machines, name)
+		}
+	}
 	return slices.DeleteFunc(machines, func(machine string) bool { return slices.Contains(others, machine) })
 }
 

@@ -39,6 +39,8 @@ type observation struct {
 	pids map[string][]int
 	// last is the newest list of the cluster's members in backups and on disks, or nil.
 	last *memberList
+	// backedUp are, with --fenced, the voters of the newest backup. The empty etcd of a new machine has a newer list.
+	backedUp []ListedMember
 	// disks and unreadable are the result of [diskReader.present], once it was called.
 	disks      []lineage.Disk
 	unreadable []error

@@ -101,11 +101,13 @@ func (fl *fleet) checkFenced(o *observation) error {
 	for _, m := range fl.Members {
 		names = append(names, m.Name)
 	}
+	listed := o.backedUp
 	if o.last != nil {
-		for _, m := range o.last.members {
-			if !slices.Contains(names, m.Name) {
-				names = append(names, m.Name)
-			}
+		listed = slices.Concat(o.last.members, listed)
+	}
+	for _, m := range listed {
+		if !slices.Contains(names, m.Name) {
+			names = append(names, m.Name)
 		}
 	}
 	for _, name := range fl.answers.Fenced {

@@ -253,6 +253,10 @@ func (ga *gatherer) findMembers(ctx context.Context, history *storedHistory, o *
 	}
 	if m := ga.newestOwnManifest(ctx, history, o, after); m != nil {
 		take(memberList{from: "backup " + m.ID, time: m.Time, members: votersOf(*m), learners: learnersOf(*m)})
+	} else if len(ga.answers.Fenced) > 0 {
+		if m := ga.newestOwnManifest(ctx, history, o, time.Time{}); m != nil {
+			o.backedUp = votersOf(*m)
+		}
 	}
 	if o.last == nil {
 		return

@@ -40,8 +40,8 @@ func TestFencedMachines(t *testing.T) {
 		return Placed{Member: Member{Name: name, PeerURL: "http://" + host + ":2380"}}
 	}
 	members := []Placed{at("gone", "h1"), at("shares", "h2"), at("rebuilt", "h2"), at("left out", "h3")}
-	got := fencedMachines(members, []string{"rebuilt"}, []string{"gone", "shares", "rebuilt"})
-	if want := []string{"gone", "h1", "shares"}; !slices.Equal(got, want) {
+	got := fencedMachines(members, []string{"rebuilt"}, []string{"gone", "shares", "rebuilt", "renamed"})
+	if want := []string{"gone", "h1", "shares", "renamed"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -29,8 +29,8 @@ type Host interface {
 	Inspect(ctx context.Context, req InspectRequest) (State, error)
 
 	// Apply does one action, durably. An action that was done is not repeated; one that was interrupted is completed.
-	// Every action except [ActLock] and [ActPrune] requires that the request's Owner has the lock. An [ActStart]
-	// without a run starts the member on its present data, unless a run has a claim on it.
+	// Every action of a run except [ActLock] and [ActPrune] requires that the request's Owner has the lock. An
+	// [ActStart] without a run starts the member on its present data, unless a run has a claim on it.
 	Apply(ctx context.Context, req ApplyRequest) error
 
 	// Stage builds a complete data dir beside the member's present one from the database in db, and a WAL dir if it is
@@ -111,6 +111,12 @@ const (
 	ActUnlock   Action = "unlock"   // end the run here: keep its journal, unlock
 	ActRelease  Action = "release"  // unlock; the run can be resumed
 	ActPrune    Action = "prune"    // remove the dirs that the run kept
+)
+
+// The actions for a new machine. They belong to no run, need no lock, and do nothing for other kinds of service.
+const (
+	ActInstall Action = "install" // before the restore: kubeadm init, with the file that restore-files has written
+	ActEnable  Action = "enable"  // after it: enable the unit, or let the kubelet renew its certificate
 )
 
 // An ApplyRequest asks for one action on one member.

@@ -121,7 +121,9 @@ func (p *proof) readState(deadline context.Context) {
 			p.want.Leases[name] = knownLease{Mod: l.mod, Holder: l.Holder, Renewed: l.Renewed}
 		}
 	}
-	isLeftOut := func(machine string) bool { return slices.Contains(p.done.LeftOut, machine) }
+	isLeftOut := func(machine string) bool {
+		return slices.Contains(p.done.LeftOut, machine) || slices.Contains(p.done.Fenced, machine)
+	}
 	maps.DeleteFunc(p.want.Servers, func(address string, _ int64) bool { return isLeftOut(address) })
 	maps.DeleteFunc(p.want.Leases, func(name string, _ knownLease) bool { return isLeftOut(s.leases[name].machine) })
 	p.now, p.trouble = &s, nil

@@ -79,6 +79,7 @@ func TestVerify(t *testing.T) {
 		more    func(kv *agentstest.Backup) // of the backup
 		play    func(l live)
 		check   bool // without a restore
+		fenced  []string
 		noGate  bool // the gate was not asked
 		verdict string
 		ok      bool
@@ -98,6 +99,11 @@ func TestVerify(t *testing.T) {
 		{
 			name: "as far as the backup tells", noGate: true, play: func(l live) { l.everyone() },
 			verdict: agents.Reconnected, ok: true, within: 20 * time.Second, says: []string{"3 of 3"},
+		},
+		{
+			name: "a fenced machine has no successor of its name", fenced: []string{"worker2"},
+			play:    func(l live) { l.everyone("worker2") },
+			verdict: agents.Reconnected, ok: true, within: 20 * time.Second, not: []string{"worker2"},
 		},
 		{
 			name: "an API server stays away", play: func(l live) { l.everyone("10.0.0.2") },
@@ -337,6 +343,7 @@ func TestVerify(t *testing.T) {
 					test.play(l)
 				}
 				told := 0
+				done.Fenced = test.fenced
 				done.Tell = func(agents.Verdict) { told++ }
 				waiting, cancel := context.WithTimeout(ctx, deadline)
 				defer cancel()

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
@@ -80,7 +81,6 @@ func (c *composeLayout) loseData() {
 
 func (c *composeLayout) comeBack() {
 	c.layOut()
-	c.placeholders = []string{threeFenced, "--fenced default"}
-	c.follow(instructions{lostPage, []string{createContainers, installPackage, exportLogin, recoverConfig,
-		restoreFenced, "requorum init dcs"}})
+	c.shell("cd /root; "+createContainers, c.all...)
+	c.rebuild().Exits(c.t, command.ExitOK, isRebuilt...)
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
 // debianPackage is Debian's own etcd-server, with no setting changed: one member on localhost.
@@ -47,11 +49,12 @@ func (d *debianLayout) prove() {
 
 func (d *debianLayout) loseData() { d.shell(stopEtcd+"; rm -r /var/lib/etcd/default", d.all...) }
 
+// comeBack leaves the empty etcd running that the package has started, and its unit disabled.
 func (d *debianLayout) comeBack() {
 	d.layOut()
-	d.placeholders = []string{threeFenced, "--fenced h1"}
-	d.follow(instructions{lostPage, []string{"systemctl stop etcd", "mv /var/lib/etcd/default /var/lib/etcd/empty",
-		installPackage, exportLogin, recoverConfig, restoreFenced, "requorum init dcs"}})
+	d.shell("systemctl disable etcd", d.all[0])
+	d.rebuild().Exits(d.t, command.ExitOK, isRebuilt...).Exits(d.t, command.ExitOK, "set aside the empty one")
+	d.shell("systemctl is-enabled etcd", d.all[0])
 }
 
 // A keyLedger is a client that writes keys with etcdctl on the first machine.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
 var kubernetesInstallations = []installation{
@@ -71,21 +72,19 @@ func (k kubeadmLayout) loseData() {
 	})
 }
 
+// uncheckedKubeadm takes the place of kubeadm, whose checks the hosts do not pass.
+const uncheckedKubeadm = `#!/bin/sh
+[ "$1 $2" = "init --config" ] && set -- "$1" "$2" "$3"` + withoutPreflight + `
+exec /mnt/kube/bin/kubeadm "$@"
+`
+
 func (k kubeadmLayout) comeBack() {
-	const config = " --config /etc/kubernetes/requorum-kubeadm.yaml"
-	const initialize = "kubeadm init" + config
-	k.placeholders = append(k.placeholders, initialize, initialize+withoutPreflight)
 	for _, h := range k.all {
 		h.installKubelet(k.t)
+		k.shell("rm /usr/local/bin/kubeadm", h)
+		h.file(k.t, "/usr/local/bin/kubeadm", uncheckedKubeadm, 0o755)
 	}
-	k.follow(instructions{kubernetesEmergency,
-		[]string{installPackage, exportLogin, recoverKubernetes, "requorum restore-files dcs"}})
-	for _, h := range k.all {
-		k.enter(h, kubernetesEmergency, initialize)
-	}
-	k.enter(k.all[0], kubernetesEmergency, "requorum restore dcs")
-	for _, h := range k.all {
-		k.enter(h, kubernetesEmergency, "kubeadm init phase kubelet-finalize all"+config)
-	}
-	k.enter(k.all[0], kubernetesEmergency, "requorum init dcs")
+
+	k.rebuild().Exits(k.t, command.ExitOK, isRebuilt...).Exits(k.t, command.ExitOK, "reconnected")
+	k.shell("grep kubelet-client-current.pem /etc/kubernetes/kubelet.conf", k.all...)
 }

@@ -18,7 +18,7 @@ var kubespray = installation{
 	hosts: 3, system: debianRoot, hasOnlySudo: true, install: installKubespray,
 	equipment: func(t testing.TB) equipment { return withKubernetes(t, withEtcd(t, etcdtest.V35)) },
 	setUp:     instructions{"setup/kubespray.md", kubernetesSetUp},
-	repair:    kubernetesRepair,
+	repair:    kubernetesRepair, repetitions: 2,
 	speed: &speedTrial{cert: kubesprayEtcdCerts + "/admin-h1.pem", key: kubesprayEtcdCerts + "/admin-h1-key.pem",
 		member: "etcd", user: "root", stop: "systemctl stop etcd", start: "systemctl start etcd"},
 }
@@ -156,15 +156,12 @@ func (k kubesprayLayout) loseData() {
 
 func (k kubesprayLayout) comeBack() {
 	installKubesprayEtcd(k.life)
-	k.follow(instructions{kubernetesEmergency, []string{installPackage, exportLogin, recoverKubernetes}})
-	const restore = "restore dcs --replace-healthy dcs"
-	k.enter(k.all[0], kubernetesEmergency, "requorum restore-files dcs").Exits(k.t, command.ExitOK, restore, "NotReady")
-	k.enter(k.all[0], kubernetesEmergency, "requorum "+restore)
+	k.rebuild().Exits(k.t, command.ExitPartly, "the machine of etcd1 only")
 	k.shell("test ! -e /etc/kubernetes", k.all[kubesprayAPIServers:]...)
+
 	initKubesprayControlPlane(k.life)
-	k.placeholders = append(k.placeholders, "OTHERS", k.all[1].name)
-	k.enter(k.all[0], kubernetesEmergency, "kubectl wait node OTHERS --for condition=Ready=Unknown --timeout 5m")
+	k.attempt(k.all[0], lostPage, repairFromKey).Exits(k.t, command.ExitPartly, "run your whole installer")
+
 	k.all[1].joinControlPlane(k.t, k.all[0])
-	k.enter(k.all[0], kubernetesEmergency, "requorum init dcs")
-	k.enter(k.all[0], kubernetesEmergency, "requorum check dcs").Exits(k.t, command.ExitOK, "RECONNECTED")
+	k.attempt(k.all[0], lostPage, repairFromKey).Exits(k.t, command.ExitOK, isRebuilt...)
 }

@@ -162,24 +162,20 @@ func (p *patroniLayout) loseData() {
 func (p *patroniLayout) comeBack() {
 	p.goneRows, p.primary = without(p.db.ledger(p.t), p.savedRows), p.all[0]
 	p.layOut()
-	p.placeholders = []string{"--fenced old", "--fenced " + p.member, " main", " " + p.scope}
-	p.follow(instructions{lostPage, []string{installPackage, exportLogin, recoverConfig}})
-
 	must(p.t, "cp", "-aT", p.db.app.disk("root", "/srv/base"), p.primary.disk("root", "/srv/base"))
 	p.shell("cp -aT /srv/base "+p.postgresData+"; chown -R postgres: "+p.postgresData+"/", p.primary)
 	p.shell("systemctl start patroni", p.all...)
-	restored := p.attempt(p.all[0], lostPage, restoreFenced+" --accept-unverified main")
-	if restored.Code != command.ExitAgents || !says(restored, "DATA LOSS SUSPECTED") {
-		p.t.Fatal("the restore must name the lost rows")
-	}
-	p.enter(p.all[0], lostPage, "requorum init dcs")
 
-	checked := p.attempt(p.all[0], lostPage, "requorum check dcs")
-	advised := regexp.MustCompile(`runs acknowledge dcs (\w+)`).FindStringSubmatch(checked.Stdout)
-	if advised == nil {
-		p.t.Fatalf("check must warn of the lost rows: %s", checked)
+	rebuilt := p.rebuild().Exits(p.t, command.ExitAgents, isRebuilt...)
+	advised := regexp.MustCompile(`runs\s+acknowledge\s+dcs\s+(\w+)`).FindStringSubmatch(rebuilt.Stdout)
+	if !says(rebuilt, "DATA LOSS SUSPECTED") || advised == nil || !says(rebuilt, "ignore_slots=null") {
+		p.t.Fatal("the last lines must name the lost rows and the kept slots")
 	}
-	p.placeholders = append(p.placeholders, "RUN", advised[1])
-	p.follow(instructions{lostPage, []string{"requorum runs acknowledge dcs RUN",
-		"patronictl edit-config main --set ignore_slots=null --force"}})
+	if asked := strings.Count(rebuilt.Stderr, "the old machines of"); asked != 1 {
+		p.t.Errorf("%d questions about the old machines", asked)
+	}
+
+	p.placeholders = append(p.placeholders, "RUN", advised[1], " main", " "+p.scope)
+	p.leftToDo = instructions{lostPage, []string{"requorum runs acknowledge dcs RUN",
+		"patronictl edit-config main --set ignore_slots=null --force"}}
 }

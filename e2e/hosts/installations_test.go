@@ -28,6 +28,9 @@ type installation struct {
 	setUp  instructions
 	repair instructions // after the loss of all data dirs
 
+	// repetitions is how often the way back stops for the installer, and is typed again.
+	repetitions int
+
 	speed *speedTrial // only in the tier nightly; can be nil
 }
 
@@ -37,8 +40,8 @@ type layout interface {
 	prove()
 	// loseData destroys the data dirs of all members.
 	loseData()
-	// comeBack lays out the new machines, and follows the manual until the service runs. The first machine has the
-	// package and requorum.key in root's home.
+	// comeBack lays out the new machines, and calls [life.rebuild]. The first machine has the package and requorum.key
+	// in root's home.
 	comeBack()
 }
 
@@ -57,12 +60,10 @@ const (
 	initAtAmazon   = "requorum init dcs --store " + amazonStore + " --encrypt"
 )
 
-// The way back without Kubernetes.
+// The way back after the loss of all machines.
 const (
 	lostPage      = "emergency/all-machines-lost.md"
-	recoverConfig = "requorum config recover dcs --store " + amazonStore + " --identity-file requorum.key"
-	threeFenced   = "--fenced old1 --fenced old2 --fenced old3"
-	restoreFenced = "requorum restore dcs " + threeFenced
+	repairFromKey = "requorum repair --store " + amazonStore + " --identity-file requorum.key"
 )
 
 var plainRepair = instructions{"emergency/repair.md", []string{"requorum repair dcs"}}
@@ -106,6 +107,8 @@ type life struct {
 	placeholders []string // pairs of a text in the manual and its value here, beside those of the bucket
 	exports      string   // the lines with export that were typed in the present shell
 	effort       effort   // in the present shell
+
+	leftToDo instructions // the decisions that the way back has listed for a person
 }
 
 // An effort is what a person has spent. Lines with export are not counted.
@@ -148,11 +151,26 @@ func (l *life) play(watch *stopwatch) (cells []string) {
 	l.prepareMachines()
 	l.all[0].file(l.t, "/root/requorum.key", key, 0o600)
 	running.comeBack()
+	if l.effort.commands != 2+i.repetitions || l.effort.edits > 0 {
+		l.t.Errorf("the way back must take two commands, %d repetitions and no edit: %s", i.repetitions, l.effort)
+	}
 	cells = append(cells, l.logOut())
+	l.follow(l.leftToDo)
+	l.logOut()
 	l.proveAll(running)
 	watch.timeLastQuestion()
 	return cells
 }
+
+// rebuild types the way back on the first machine. It returns the result of repair, which may have failed.
+func (l *life) rebuild() command.Result {
+	l.t.Helper()
+	l.follow(instructions{lostPage, []string{installPackage, exportLogin}})
+	return l.attempt(l.all[0], lostPage, repairFromKey)
+}
+
+// isRebuilt is in the output of a complete way back.
+var isRebuilt = []string{"dcs is rebuilt", "Copy " + packagedKey}
 
 // prepareMachines gives blank machines their logins, and the first one the file of the package.
 func (l *life) prepareMachines() {

@@ -14,7 +14,6 @@ import (
 
 const (
 	kubernetesEmergency = "emergency/kubernetes.md"
-	recoverKubernetes   = "requorum config recover dcs --store URL --identity-file requorum.key"
 	// withoutPreflight is for kubeadm, whose checks the hosts do not pass.
 	withoutPreflight = " --ignore-preflight-errors=all"
 )

@@ -190,7 +190,7 @@ func TestHelmForKubeadm(t *testing.T) {
 	n.loseDataDir(t)
 	n.await(t, "jq -se 'any(.keys > 0 and .keys < 100)' /var/volumes/store/etcd/snapshots/*/*/manifest.json")
 	n.await(t, "requorum repair --plan || test $? = 3") // the sandbox of the first scheduled drill is a second cluster
-	n.requorum(t, "repair").Exits(t, command.ExitPartly, "may have lost its data", "requorum config recover")
+	n.requorum(t, "repair").Exits(t, command.ExitPartly, "may have lost its data", "requorum repair --store")
 	recovered := n.requorum(t, "config", "recover", "etcd", "--store", "/var/volumes/store", "--identity-file",
 		"requorum.key").Exits(t, command.ExitOK, "replaces /backups", "--reuse-values --set")
 	refused := n.requorum(t, "repair", "--yes").Exits(t, command.ExitRefused)

@@ -13,7 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
-// The commands of docs/emergency/kubernetes.md. The machines of the lab do not pass kubeadm's checks.
+// The commands of docs/reference/rebuild.md. The machines of the lab do not pass kubeadm's checks.
 const (
 	recoverConfig = "requorum config recover dcs --store " + shared + "/store --identity-file " + shared + "/requorum.key"
 	kubeadmInit   = "kubeadm init --config /etc/kubernetes/requorum-kubeadm.yaml"

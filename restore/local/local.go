@@ -94,6 +94,12 @@ func (h *Host) Apply(ctx context.Context, req restore.ApplyRequest) error {
 	if req.File != nil {
 		return files.Write(req.File.Path, req.File.Data, req.Run)
 	}
+	switch req.Action {
+	case restore.ActInstall:
+		return install(ctx, req.Member)
+	case restore.ActEnable:
+		return enable(ctx, req.Member)
+	}
 	p, err := h.openDirs(req.Member, req.Run)
 	if err != nil {
 		return err

@@ -15,8 +15,9 @@ import (
 // A Recovery adapts the configuration from a manifest to a new machine, which lacks files, secrets and variables.
 type Recovery struct {
 	stored
-	problems Problems // of the configuration on this machine
-	aside    map[string]any
+	problems  Problems // of the configuration on this machine
+	aside     map[string]any
+	receivers int // how many there were, if some are set aside
 	// Aside are the keys that were switched off.
 	Aside []string
 }
@@ -136,6 +137,7 @@ func (r *Recovery) moveReceivers() {
 	if len(lacking) == 0 {
 		return
 	}
+	r.receivers = len(receivers)
 	r.keep(lacking, "notify", "to")
 	if notify["to"] = working; len(working) == 0 {
 		delete(r.Config, "notify")
@@ -152,8 +154,10 @@ func (r *Recovery) Text() (file []byte, missing []string, err error) {
 		return file, missing, err
 	}
 	aside, err := yaml.Marshal(r.aside)
-	file = append(file, "\n# Switched off, because this machine lacks their files, secrets or variables.\n"+
-		"# To switch one on, move it into its section above. Also add a store to the stores of the cluster.\n"...)
+	file = append(file, "\n"+switchedOffHead...)
+	if r.receivers > 1 {
+		file = fmt.Appendf(file, receiversLine, r.receivers)
+	}
 	for line := range strings.Lines(string(aside)) {
 		file = append(file, comment(strings.TrimSuffix(line, "\n"))+"\n"...)
 	}

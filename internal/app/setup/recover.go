@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/recovery/restorefiles"
 	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -32,6 +34,7 @@ type Recovery struct {
 	To           string             // the file that the caller will write, or - for stdout
 	// Username and Password are the person's login to etcd. They can be empty.
 	Username, Password string
+	UsesFoundSpool     bool // the person has named the spool of Found, which replaces the recovered one
 
 	// FindPoint resolves a state in Repository. The recovery closes the finder.
 	FindPoint func(context.Context, state.Request) (*state.Finder, state.Point, error)
@@ -44,6 +47,43 @@ type Recovered struct {
 	Text    []byte
 	Missing []string // the keys of the secrets that the person must fill in
 	Keys    RecoveredKeys
+	Note    RebuildNote
+
+	Backup        catalog.Manifest   // that had the configuration
+	NewerUnsigned []catalog.Snapshot // the later backups that no given signer has signed
+}
+
+// Write writes the configuration to a new file, with its keys and its note. The file comes last, so that it is complete
+// if it exists.
+func (got Recovered) Write(to string) error {
+	if _, err := os.Lstat(to); err == nil {
+		return fmt.Errorf("writing %s: it exists and is not overwritten: choose another name or directory", to)
+	}
+
+	if err := got.Keys.Write(); err != nil {
+		return err
+	}
+	if err := got.Note.Write(to); err != nil {
+		return err
+	}
+	return disk.WriteNew(to, got.Text)
+}
+
+// Preview returns the configuration for a plan, which writes nothing outside of the directory scratch.
+func (got Recovered) Preview(scratch string) ([]byte, error) {
+	edit, k := config.NewEdit(got.Text, got.Backup.Cluster), got.Keys
+	if k.givenIdentity != "" {
+		edit.SetText("identity_file", k.givenIdentity)
+	}
+
+	if k.passwordFile != "" {
+		file := filepath.Join(scratch, "password")
+		if err := disk.WriteNew(file, []byte(k.password)); err != nil {
+			return nil, err
+		}
+		edit.SetText("password_file", file)
+	}
+	return edit.Text()
 }
 
 // Recover returns the configuration of a manifest. It writes no configuration and no key.
@@ -62,6 +102,9 @@ func (r Recovery) Recover(ctx context.Context, m catalog.Manifest) (got Recovere
 	if m.Signed {
 		got.Text = config.MarkSigned(got.Text)
 	}
+
+	got.Backup, got.Note = m, newRebuildNote(m, got.Keys)
+	got.NewerUnsigned = r.Repository.Changes().Trust.Last().Newer()
 	return got, nil
 }
 
@@ -70,6 +113,9 @@ func (r Recovery) recoverText(ctx context.Context, m catalog.Manifest,
 	files *RecoveredKeys) (text []byte, missing []string, err error) {
 	var keyErr error
 	raw, err := config.Amend(m.Config, func(top, keys map[string]any) {
+		if r.UsesFoundSpool {
+			top["spool_dir"], top["allow_tmpfs_spool"] = string(r.Found.SpoolDir), r.Found.AllowTmpfsSpool
+		}
 		r.recoverIdentity(keys, files)
 		if m.Signed { // else an intruder could have chosen the endpoints that get the password
 			r.recoverPassword(keys, files)

@@ -1,12 +1,14 @@
 package setup
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/rotation"
 	"github.com/requorum/requorum/internal/sys/disk"
 )
 
@@ -16,14 +18,15 @@ type RecoveredKeys struct {
 	NewSigner    config.Signer   // of a signing key that was created for this machine, or ""
 	Signers      []config.Signer // all that the configuration has
 
-	identityCopy []byte // the text of IdentityFile, if it is a copy for the service
-	signing      string // the file of the new signing key
-	private      []byte
+	givenIdentity string // the file that the person gave, or ""
+	identityCopy  []byte // the text of IdentityFile, if it is a copy for the service
+	signing       string // the file of the new signing key
+	private       []byte
 
 	passwordFile, password string // empty unless the file is new
 }
 
-// Write writes the new key files. Call it only after the configuration is written.
+// Write writes the new key files, and adds the new signer to an age identity file. An SSH key takes no comment.
 func (k RecoveredKeys) Write() (err error) {
 	if k.identityCopy != nil {
 		err = disk.WriteNew(k.IdentityFile, k.identityCopy)
@@ -34,7 +37,23 @@ func (k RecoveredKeys) Write() (err error) {
 	if k.signing == "" {
 		return err
 	}
-	return errors.Join(err, disk.WriteNew(k.signing, k.private))
+	if err = errors.Join(err, disk.WriteNew(k.signing, k.private)); err != nil {
+		return err
+	}
+
+	if identity, _ := disk.ReadFile(k.IdentityFile); bytes.Contains(identity, []byte("AGE-SECRET-KEY-")) {
+		_ = rotation.Append(k.IdentityFile, "\n"+k.NewSigner.Comment()) // the person gets the signer instead
+	}
+	return nil
+}
+
+// DescribeNewSigner returns what a person must save so that a later recovery trusts the backups of this machine.
+func DescribeNewSigner(identityFile string, signer config.Signer) string {
+	if identity, _ := disk.ReadFile(identityFile); bytes.Contains(identity, []byte(signer)) {
+		return "Copy " + identityFile + " to its safe place again, because it names the new signer. Overwrite no " +
+			"earlier copy."
+	}
+	return "Keep the new signer beside your key, and give it to a recovery with --signer: " + string(signer)
 }
 
 // recoverIdentity sets identity_file. The service gets a copy beside its configuration, where it may read.
@@ -43,6 +62,7 @@ func (r Recovery) recoverIdentity(keys map[string]any, files *RecoveredKeys) {
 		return
 	}
 	given := string(r.Cluster.IdentityFile)
+	files.givenIdentity = given
 	if ServiceFor(r.To) != nil {
 		files.IdentityFile = UnusedPath(filepath.Join(filepath.Dir(r.To), "requorum"), ".key")
 		files.identityCopy = r.IdentityFile.Text

@@ -19,6 +19,19 @@ const (
 	ConfigPath      = "/etc/kubernetes/requorum-kubeadm.yaml"
 	InitCommand     = "kubeadm init --config " + ConfigPath
 	FinalizeCommand = "kubeadm init phase kubelet-finalize all --config " + ConfigPath
+	// RepeatInitCommand accepts the manifests that an interrupted InitCommand has written.
+	RepeatInitCommand = InitCommand + " --ignore-preflight-errors=" + manifestCheck + "kube-apiserver.yaml," +
+		manifestCheck + "kube-controller-manager.yaml," + manifestCheck + "kube-scheduler.yaml," + manifestCheck +
+		"etcd.yaml"
+
+	manifestCheck = "FileAvailable--etc-kubernetes-manifests-"
+)
+
+// The files of a kubelet that kubeadm has set up.
+const (
+	KubeletSettings    = "/var/lib/kubelet/config.yaml" // written last
+	KubeletKubeconfig  = "/etc/kubernetes/kubelet.conf"
+	KubeletCertificate = "/var/lib/kubelet/pki/kubelet-client-current.pem" // which the kubelet renews
 )
 
 // A Config is the configuration that kubeadm has stored in a cluster whose etcd it runs.
@@ -26,6 +39,7 @@ type Config struct {
 	Prefix, CertificatesDir, DataDir string
 
 	cluster, kubelet map[string]any
+	etcd             map[string]any // etcd.local in cluster
 	apiServer        func(node string) (endpoint string)
 }
 
@@ -51,6 +65,7 @@ func (s *State) Config(keys kube.Keys) (*Config, error) {
 	certificates, _ := c.cluster["certificatesDir"].(string)
 	data, _ := local["dataDir"].(string)
 	c.CertificatesDir, c.DataDir = cmp.Or(certificates, "/etc/kubernetes/pki"), cmp.Or(data, "/var/lib/etcd")
+	c.etcd = local
 	forbidEmptyStart(local, c.cluster["apiVersion"])
 	return c, nil
 }
@@ -73,12 +88,15 @@ func forbidEmptyStart(etcd map[string]any, apiVersion any) {
 }
 
 // ForNode returns the file with which kubeadm init writes the certificates, kubeconfigs and manifests of a node and
-// starts its kubelet. It skips every phase that needs an API server.
-func (c *Config) ForNode(name, peerURL string) ([]byte, error) {
+// starts its kubelet. It skips every phase that needs an API server. The data dir is that of the member, which can
+// differ from the stored setting.
+func (c *Config) ForNode(name, peerURL, dataDir string) ([]byte, error) {
 	peer, err := url.Parse(peerURL)
 	if err != nil || net.ParseIP(peer.Hostname()) == nil {
 		return nil, fmt.Errorf("peer_url %s of member %s: kubeadm needs an IP address", peerURL, name)
 	}
+	c.etcd["dataDir"] = cmp.Or(dataDir, c.DataDir)
+
 	_, portText, _ := net.SplitHostPort(c.apiServer(name))
 	port, _ := strconv.Atoi(portText)
 	node := map[string]any{

@@ -77,9 +77,25 @@ func TestEmptyEtcdCannotStart(t *testing.T) {
 		if c == nil {
 			t.Fatalf("%s: no configuration: %v", stored, err)
 		}
-		text, err := c.ForNode("cp1", "https://192.0.2.1:2380")
+		text, err := c.ForNode("cp1", "https://192.0.2.1:2380", "/var/lib/etcd")
 		if !strings.Contains(strings.Join(strings.Fields(string(text)), " "), want) {
 			t.Errorf("%s: %q is missing: %v\n%s", stored, want, err, text)
+		}
+	}
+}
+
+// A person has moved the data dir in the manifest, and kubeadm's stored setting still has the default.
+func TestNewMachineGetsTheDataDirOfItsMember(t *testing.T) {
+	const stored = "{etcd: {local: {dataDir: /var/lib/etcd}}}"
+	c, err := newState(t, "kubeadm-config", "ClusterConfiguration", stored).Config(nil)
+	if c == nil {
+		t.Fatal(err)
+	}
+
+	for _, dir := range []string{"/data/etcd", "/srv/etcd"} {
+		text, err := c.ForNode("cp1", "https://192.0.2.1:2380", dir)
+		if !strings.Contains(string(text), "dataDir: "+dir+"\n") {
+			t.Errorf("%s is missing: %v\n%s", dir, err, text)
 		}
 	}
 }

@@ -32,6 +32,9 @@ type Target struct {
 
 	MissingDisks []string // a warning for each store whose disk is not mounted
 
+	SwitchedOff   []string // the settings that a recovery has switched off
+	HasOneService bool     // the configuration has no election among several
+
 	// Configuration has the configured members, and connects to endpoints.
 	identity.Configuration
 
@@ -64,6 +67,7 @@ func Run(ctx context.Context, t Target, wait time.Duration) (*Result, error) {
 		t.diagnose(ctx, c)
 	}
 	t.checkSpool(c)
+	t.checkService(ctx, c)
 	switch {
 	case t.HasNoEndpoints:
 		c.addUnseen("etcd itself", ", because the configuration has no endpoints")

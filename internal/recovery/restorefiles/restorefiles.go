@@ -192,7 +192,7 @@ func (p *Plan) addKubeadm(ctx context.Context, m restore.Placed, r Request) erro
 	if c == nil {
 		return err
 	}
-	text, err := c.ForNode(m.Name, m.PeerURL)
+	text, err := c.ForNode(m.Name, m.PeerURL, m.DataDir)
 	if err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ const (
 	exitDecrypt   = 12
 	ExitVerify    = 13
 	ExitRefused   = 14
-	exitAgents    = 15
+	ExitAgents    = 15
 	exitInterrupt = 128 + int(syscall.SIGINT)
 	exitHangup    = 128 + int(syscall.SIGHUP)
 	exitTerminate = 128 + int(syscall.SIGTERM)
@@ -90,7 +90,7 @@ func ExitCode(err error, caught syscall.Signal) int {
 		backup.ErrForeign): // after what no flag allows
 		return ExitRefused
 	case errors.Is(err, restore.ErrAgents):
-		return exitAgents
+		return ExitAgents
 	case errors.Is(err, backup.ErrPartial), errors.Is(err, restore.ErrPartly), errors.Is(err, check.ErrPartly),
 		errors.Is(err, drills.ErrObjective), errors.Is(err, undelete.ErrPartly), errors.As(err, &kept),
 		errors.Is(err, defrag.ErrPartly):

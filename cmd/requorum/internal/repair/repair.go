@@ -18,8 +18,10 @@ import (
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/internal/recovery/rebuild"
 	"github.com/requorum/requorum/internal/recovery/repair"
 	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/sys/notice"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
@@ -31,6 +33,9 @@ type repairFlags struct {
 	from      string
 	dataDir   string
 	source    wiring.SourceFlags
+
+	answers    rebuild.Answers
+	successors []string
 }
 
 // A Program runs a whole command line with the connections of a repair, and reports its error.
@@ -50,8 +55,13 @@ etcd, or a command such as replace-member, restore, restore-keys or defrag, with
 a person can help, it says what to do, and exits with 1.
 
 It also asks what only you can know, such as whether a machine is gone. --yes does not answer that (exit code 14).
-Without a configuration, run it as root on the machine of a member. With --store, it sees no disks.`,
-		Args: cli.MaxArgs(1),
+Without a configuration, run it as root on the machine of a member.
+
+With --store and --identity-file, it first recovers the configuration from the newest backup. If all machines are
+new, it rebuilds the cluster on them, and starts the service. After a stop, repeat the same command. With
+--endpoints, or if no backup has a configuration, it recovers nothing and sees no disks.`,
+		Example: "  requorum repair dcs\n  requorum repair --store s3://backups/etcd --identity-file requorum.key",
+		Args:    cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r := &repairRun{repairFlags: f, program: run, plain: plain}
 			return r.run(cmd.Context(), env)
@@ -62,6 +72,12 @@ Without a configuration, run it as root on the machine of a member. With --store
 	flags.BoolVarP(&f.yes, "yes", "y", false, "do not ask for the name of the cluster; answers no other question")
 	flags.StringVar(&f.from, "from", "", "`SOURCE` if a restore is needed, such as file:PATH for a snapshot of etcdctl")
 	wiring.AddGone(flags, &f.gone)
+	flags.StringArrayVar(&f.answers.Fenced, "fenced", nil,
+		"the old machine of member `NAME` stays off, and a new one has its place; may be repeated")
+	flags.StringArrayVar(&f.answers.GivenUp, "accept-unverified", nil,
+		"give up the rows that only the lost nodes of the Patroni `SCOPE` had; may be repeated")
+	flags.StringArrayVar(&f.successors, "successor", nil,
+		"with a recovered configuration: `OLD=[NAME@]ADDRESS` of the new machine for member OLD; may be repeated")
 	wiring.AddDataDir(flags, &f.dataDir)
 	f.source.AddCluster(cmd)
 	f.source.Restores = true
@@ -75,6 +91,8 @@ type repairRun struct {
 	program    Program
 	plain      cli.Streams    // for the commands that it runs
 	discovered *setup.Cluster // nil unless this call has written the only configuration
+	rebuild    *rebuildRun    // nil unless the configuration was recovered, and the rebuild is open
+	file       string         // the configuration of the remedies; "" if they find it themselves
 
 	checked  *check.Result // the last one
 	initial  *check.Result // the first one
@@ -85,11 +103,13 @@ type repairRun struct {
 }
 
 func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
-	env.ReportsDisks = true // the commands that it runs warn by themselves
-	if r.discovered, err = discoverUnlessConfigured(ctx, env, r.repairFlags); err != nil {
-		return err
+	ctx = notice.Without(ctx, notice.MissingMount) // it is among the findings, and each remedy warns by itself
+	recovered, err := findRecovered(ctx, env, &r.repairFlags)
+	defer recovered.close()
+	if err == nil {
+		err = r.findTarget(ctx, env, recovered)
 	}
-	if r.Target, err = env.TargetOr(&r.source, env.Named); err != nil {
+	if err != nil {
 		return err
 	}
 	if r.IsByFlags() && len(r.Cluster.Endpoints) == 0 {
@@ -104,6 +124,14 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 			return err
 		}
 	}
+
+	if r.rebuild != nil {
+		isDone, err := r.rebuild.prepare(ctx)
+		if isDone || err != nil {
+			return r.finishEarly(err)
+		}
+	}
+
 	ctx, end := wiring.WaitOnce(ctx)
 	defer end()
 	wiring.SayAsking(r.Target)
@@ -116,8 +144,39 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 	if err != nil && !errors.Is(err, cli.ErrReported) {
 		return err
 	}
+	if err == nil && r.rebuild != nil && !r.plan && r.rebuild.canComplete(result) {
+		if err := r.rebuild.complete(ctx); err != nil {
+			return r.finishEarly(err)
+		}
+	}
 	r.emptied = r.findEmptied(ctx)
 	return r.finish(result, err)
+}
+
+// findTarget finds the cluster of the call. recovered can be nil.
+func (r *repairRun) findTarget(ctx context.Context, env *wiring.Env, recovered *recoveredConfig) (err error) {
+	if recovered != nil {
+		if recovered.note != nil {
+			r.rebuild = &rebuildRun{run: r, config: recovered, note: recovered.note}
+		}
+		r.file = recovered.file
+		r.Target, err = recovered.load()
+		return err
+	}
+
+	if len(r.successors) > 0 {
+		return cli.Usage("--successor is for a configuration that is recovered from a backup; correct members in any other")
+	}
+	if r.discovered, err = discoverUnlessConfigured(ctx, env, r.repairFlags); err != nil {
+		return err
+	}
+	r.file = env.ConfigFile
+	r.Target, err = env.TargetOr(&r.source, env.Named)
+	return err
+}
+
+func errUnconfirmed() error {
+	return cli.NeedsYes("a repair must be confirmed: there is no terminal to ask on, so give --yes; --plan shows it")
 }
 
 func (r *repairRun) gather(ctx context.Context, known repair.Known) (_ diagnosis.Facts, err error) {
@@ -161,8 +220,7 @@ func (r *repairRun) apply(ctx context.Context, c diagnosis.Cause, known repair.K
 	case r.HungUp() != nil:
 		return nil, fmt.Errorf("%w before this remedy: repeat the command", r.HungUp())
 	case step.Question != repair.NoQuestion && !cli.IsTerminal(r.In):
-		return nil, cli.NeedsYes("a repair must be confirmed: there is no terminal to ask on, so give --yes; --plan " +
-			"shows it")
+		return nil, errUnconfirmed()
 	case step.Question == repair.CallerAsks:
 		if err := r.confirmRemedy(ctx); err != nil {
 			return nil, err
@@ -175,7 +233,12 @@ func (r *repairRun) apply(ctx context.Context, c diagnosis.Cause, known repair.K
 	case diagnosis.EndAlarm:
 		return nil, r.endAlarm(ctx, c)
 	}
-	return nil, r.runCommand(ctx, c, step.Switches)
+
+	command := c.Remedy.Command()
+	if c.Remedy.Action == diagnosis.Restore {
+		command = command.With(r.answers.Flags()...)
+	}
+	return nil, r.runCommand(ctx, c.Report(), command.With(step.Switches...))
 }
 
 func (r *repairRun) confirmRemedy(ctx context.Context) (err error) {
@@ -230,16 +293,16 @@ func (r *repairRun) endAlarm(ctx context.Context, c diagnosis.Cause) error {
 
 // runCommand runs the command of a remedy as if the person had typed it. The repair continues after a command that is
 // partly done.
-func (r *repairRun) runCommand(ctx context.Context, c diagnosis.Cause, switches []advice.Flag) error {
-	command := r.WithSource(c.Remedy.Command().With(switches...))
+func (r *repairRun) runCommand(ctx context.Context, cause diagnosis.CauseReport, command advice.Command) error {
+	command = r.WithSource(command)
 	args := slices.Concat(strings.Fields(command.Verb), command.Args)
 	for _, f := range command.Flags {
 		if args = append(args, f.Name); f.Value != "" {
 			args[len(args)-1] += "=" + f.Value
 		}
 	}
-	if r.ConfigFile != "" {
-		args = append([]string{"-c", r.ConfigFile}, args...)
+	if r.file != "" {
+		args = append([]string{"-c", r.file}, args...)
 	}
 	for _, name := range []string{"quiet", "verbose"} {
 		if isSet, _ := r.Flags.GetBool(name); isSet {
@@ -253,7 +316,7 @@ func (r *repairRun) runCommand(ctx context.Context, c diagnosis.Cause, switches 
 	}
 	var err error
 	r.Reporter.Aside(func() { err = r.program(ctx, args, std, r.Target) })
-	step := repairStep{Cause: c.Report(), Command: r.Spell(command), Code: cli.ExitCode(err, 0)}
+	step := repairStep{Cause: cause, Command: r.Spell(command), Code: cli.ExitCode(err, 0)}
 	_ = json.NewDecoder(&output).Decode(&step.Result) // without JSON, there is none
 	if r.steps = append(r.steps, step); step.Code != cli.ExitOK && step.Code != cli.ExitPartly {
 		return cli.CodeError{Code: step.Code}

@@ -2,6 +2,7 @@ package repair
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"reflect"
@@ -30,6 +31,8 @@ type repaired struct {
 	// Uncompared is why it is unknown whether etcd has all of its data.
 	Uncompared []string `json:"uncompared"`
 	Seconds    float64  `json:"seconds"`
+	// Todo is what a rebuild leaves to a person, beside Problems.
+	Todo []string `json:"todo,omitempty"`
 
 	mayBeEmptied bool // etcd is healthy, but its keys suggest an empty start
 }
@@ -129,7 +132,12 @@ func (r *repairRun) finish(result repair.Result, failed error) error {
 		report.OK, report.mayBeEmptied = false, true
 		report.Uncompared = append(report.Uncompared, r.emptied)
 	}
-	if failed == nil { // else the command has printed how to continue
+	if r.rebuild != nil && r.rebuild.isComplete {
+		report.Todo = r.rebuild.todo
+		if code := r.rebuild.conclude(report); code != cli.ExitOK {
+			failed = cli.CodeError{Code: code}
+		}
+	} else if failed == nil { // else the command has printed how to continue
 		r.showLeft(report)
 		outcome, code := r.judge(result, report)
 		if r.say("%s %s.", r.Cluster.Name, outcome); code != cli.ExitOK {
@@ -143,6 +151,25 @@ func (r *repairRun) finish(result repair.Result, failed error) error {
 		return r.PrintResult(report, failed)
 	}
 	return failed
+}
+
+// finishEarly ends a rebuild without a last check: after its plan, at a task for a person, or at a failed step.
+func (r *repairRun) finishEarly(failed error) error {
+	if failed != nil && !errors.Is(failed, cli.ErrReported) {
+		return failed
+	}
+
+	if failed == nil {
+		r.say("%s was not changed.", r.Cluster.Name)
+	} else if !r.plan {
+		r.say("To continue the rebuild afterwards: %s", r.Repeat(nil))
+	}
+	if !r.JSON() {
+		return failed
+	}
+	return r.PrintResult(repaired{Cluster: r.Cluster.Name, Members: []repair.Seen{}, Steps: r.steps,
+		Causes: []diagnosis.CauseReport{r.rebuild.cause}, Problems: []check.Entry{}, Unseen: []string{},
+		Uncompared: []string{}, Seconds: cli.Now().Sub(r.Began).Seconds()}, failed)
 }
 
 // spellCause returns a cause whose commands work as they are printed.
@@ -194,14 +221,14 @@ func (r *repairRun) showLeft(report repaired) {
 		}
 	}
 	if critical := r.checked.Critical(); len(report.Causes) == 0 && len(critical) > 0 {
-		r.showAdvice(critical[0])
+		r.showAdvice(critical[0], "  try")
 	}
 	for _, why := range report.Uncompared {
 		r.say("Not compared: %s.", safetext.Line(why))
 	}
 	if r.isUncompared(report) || report.mayBeEmptied {
-		r.say("If data is missing, and requorum or its Helm chart has taken backups, run this and repeat the repair:\n" +
-			"  requorum config recover CLUSTER --store URL --identity-file requorum.key")
+		r.say("If data is missing, and requorum or its Helm chart has taken backups, run:\n" +
+			"  requorum repair --store URL --identity-file requorum.key")
 	}
 	if r.discovered != nil {
 		r.say("To set up backups: %s", safetext.Command("requorum", "init", r.Cluster.Name))
@@ -232,11 +259,11 @@ func (r *repairRun) showLastStep() {
 	}
 }
 
-func (r *repairRun) showAdvice(p check.Entry) {
+func (r *repairRun) showAdvice(p check.Entry, label string) {
 	if p.Offer != nil {
-		fmt.Fprint(r.text(), p.Offer.Map(r.Complete).List("  try"))
+		fmt.Fprint(r.text(), p.Offer.Map(r.Complete).List(label))
 	} else if p.Advice != "" {
-		r.say("  try: %s", safetext.Line(p.Advice))
+		r.say("%s: %s", label, safetext.Line(p.Advice))
 	}
 }
 

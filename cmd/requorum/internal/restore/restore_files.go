@@ -73,7 +73,9 @@ func runRestoreFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlag
 		if err := plan.Apply(ctx); err != nil {
 			return err
 		}
-		printNextSteps(t, plan, f)
+		if !t.IsRemedy { // repair takes these steps
+			printNextSteps(t, plan, f)
+		}
 	}
 	if len(plan.Missing) > 0 && !f.Plan {
 		err = fmt.Errorf("%w: backup %s lacks %s", restore.ErrPartly, plan.Backup, strings.Join(plan.Missing, ", "))

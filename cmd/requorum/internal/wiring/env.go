@@ -29,6 +29,9 @@ type Env struct {
 	AllowUnsigned bool // see AddAllowUnsigned
 	ReportsDisks  bool // the command has missing disks among its results, so they are not logged
 
+	// Unwritten takes the place of the configuration file, for a plan that writes nothing. It is usually nil.
+	Unwritten *config.Config
+
 	diskWarnings *sync.Map // the warnings of missing disks and misplaced paths that were given, as keys
 
 	SSH        *ssh.Hosts // that members live on; nil until one is asked for
@@ -82,6 +85,10 @@ func (env *Env) Load() (*config.Config, error) {
 func (env *Env) LoadWhole() (*config.Config, error) { return env.loadBy(config.Load) }
 
 func (env *Env) loadBy(read func(string, func(string) (string, bool)) (*config.Config, error)) (*config.Config, error) {
+	if env.Unwritten != nil {
+		return env.Unwritten, nil
+	}
+
 	path, err := config.Find(env.ConfigFile)
 	if err != nil {
 		return nil, cli.SuggestStore(env.Flags, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"path"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/recovery/summary"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -41,10 +43,36 @@ func (t *Target) AdviseOtherClusters(ctx context.Context) string {
 	case unlisted != nil, slices.Contains(names, t.Cluster.Path):
 		return ""
 	case len(names) == 0:
-		return "there is no backup of any cluster in " + where + ": check the URL"
+		return "there is no backup of any cluster in " + where + ": " + adviseOtherURLs(ctx, t.urls)
 	}
 	return fmt.Sprintf("%s has backups of %s: use this name, or --path", where, strings.Join(names, ", "))
 }
+
+// adviseOtherURLs returns where else in the buckets of these URLs there are backups, if the credentials may list them.
+func adviseOtherURLs(ctx context.Context, stores []string) string {
+	var found []string
+	for _, store := range stores {
+		u, err := url.Parse(store)
+		if err != nil || u.Scheme == "file" || strings.Trim(u.Path, "/") == "" {
+			continue
+		}
+
+		u.Path, u.RawPath = "", ""
+		paths, _ := findPaths(ctx, []string{u.String()}) // this is only a hint
+		for _, cluster := range paths {
+			u.Path = strings.TrimSuffix(path.Dir("/"+cluster), "/")
+			found = append(found, path.Base(cluster)+" is in "+safetext.Command("--store", u.String()))
+		}
+	}
+
+	if len(found) == 0 {
+		return "check the URL"
+	}
+	return strings.Join(found[:min(len(found), fewClusters)], "; ")
+}
+
+// fewClusters is how many clusters a hint names.
+const fewClusters = 5
 
 // storedTargets returns the clusters with backups in the stores, each by its path, or else the cluster default.
 func (env *Env) storedTargets(ctx context.Context, f *SourceFlags) ([]*Target, error) {

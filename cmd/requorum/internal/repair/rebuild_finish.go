@@ -1,0 +1,224 @@
+package repair
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/diagnosis"
+	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/internal/recovery/rebuild"
+	"github.com/requorum/requorum/internal/recovery/repair"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/restore"
+)
+
+// This file protects a cluster again that serves, and lists what is left for a person.
+
+// agentPatience is how long the last check watches the clients, as status does.
+const agentPatience = 30 * time.Second
+
+// canComplete reports whether the cluster serves with its data, so that it may be backed up.
+func (b *rebuildRun) canComplete(result repair.Result) bool {
+	isOther := func(c diagnosis.Cause) bool { return c.Kind != diagnosis.Gone }
+	hasItsData := len(result.Uncompared) == 0 || b.note.HasNewMachines
+	return result.Quorum == decide.QuorumYes && hasItsData && !slices.ContainsFunc(result.Causes, isOther)
+}
+
+// complete takes the steps after the restore. Each can be repeated.
+func (b *rebuildRun) complete(ctx context.Context) (err error) {
+	r, wait := b.run, time.Duration(0)
+	if b.note.HasNewMachines {
+		if err := b.onMembers(ctx, restore.ActEnable, ""); err != nil {
+			return err
+		}
+		if err := b.awaitInstaller(ctx); err != nil {
+			return err
+		}
+		wait = agentPatience
+	}
+
+	if err := b.protect(ctx); err != nil {
+		return err
+	}
+	b.listKeys()
+
+	if err := b.reload(); err != nil { // with the secrets that init has saved
+		return err
+	}
+	if r.checked, err = check.Run(ctx, r.CheckTarget(), wait); err != nil {
+		return err
+	}
+	b.isComplete = true
+	return setup.RemoveRebuildNote(b.config.file)
+}
+
+// awaitInstaller returns the task for a person until each machine of an external control plane has its API server.
+func (b *rebuildRun) awaitInstaller(ctx context.Context) error {
+	r := b.run
+	machines, err := r.Place(r.Cluster.ControlPlaneMachines())
+	if err != nil {
+		return err
+	}
+	machines = slices.DeleteFunc(machines, func(m restore.Placed) bool { return slices.Contains(r.gone, m.Name) })
+	uninstalled, err := rebuild.FindUninstalled(ctx, machines)
+	if err != nil || len(uninstalled) == 0 {
+		return err
+	}
+
+	var names []string
+	for _, m := range uninstalled {
+		names = append(names, m.Name)
+	}
+	task := "run your installer for the control plane on the machine of " + names[0] + " only"
+	if len(uninstalled) < len(machines) {
+		r.Reporter.Say("Waiting until Kubernetes lets %s join again ...", strings.Join(names, ", "))
+		if err := rebuild.AwaitNotReady(ctx, uninstalled, b.readNodes); err != nil {
+			return err
+		}
+		task = "run your whole installer"
+	}
+
+	return &advice.Error{Offer: advice.Of(advice.After(task)),
+		Err: fmt.Errorf("%w: etcd has its data, and %s no API server yet", restore.ErrPartly, haveOrHas(names))}
+}
+
+func haveOrHas(names []string) string {
+	if len(names) == 1 {
+		return names[0] + " has"
+	}
+	return strings.Join(names, ", ") + " have"
+}
+
+func (b *rebuildRun) readNodes(ctx context.Context) ([]*mvccpb.KeyValue, error) {
+	client, err := b.run.Dial()
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	return client.Get(ctx, b.run.Cluster.KubernetesPrefixes()[0]+"minions/")
+}
+
+// protect starts the service, or else takes a backup, unless a service runs elsewhere.
+func (b *rebuildRun) protect(ctx context.Context) error {
+	r := b.run
+	facts := b.findService(ctx)
+	switch facts.Place() {
+	case rebuild.InPod:
+		return nil
+	case rebuild.Elsewhere:
+		r.say("The service runs on %s, so it is not started here.", safetext.Line(facts.LastMachine))
+		return nil
+	}
+
+	start, isWanted := advice.RunGlobal("serve").Command, false
+	if setup.ServiceFor(b.config.file) != nil {
+		start = advice.Run("init", r.Cluster.Name).Command
+		var err error
+		if isWanted, err = b.askToStart(ctx, facts); err != nil {
+			return err
+		}
+	}
+
+	if isWanted { // init takes a backup, also if the service does not start
+		err := r.runCommand(ctx, b.cause, start)
+		if err == nil && !setup.IsServiceActive(ctx) {
+			b.todo = append(b.todo, "Start the service: "+r.Spell(start))
+		}
+		return err
+	}
+
+	b.todo = append(b.todo, "Unless another machine runs the service, start it here: "+r.Spell(start))
+	if b.hasNewBackup() {
+		return nil
+	}
+	return r.runCommand(ctx, b.cause, advice.Run("backup", r.Cluster.Name).Command)
+}
+
+// hasNewBackup reports whether a remedy of this call has taken a backup.
+func (b *rebuildRun) hasNewBackup() bool {
+	r := b.run
+	last, took := r.checked.LastBackup, cli.Now().Sub(r.Began)+time.Second // the times of backups have whole seconds
+	return len(r.steps) > 0 && last != nil && last.AgeSeconds <= took.Seconds()
+}
+
+func (b *rebuildRun) findService(ctx context.Context) rebuild.ServiceFacts {
+	r := b.run
+	facts := rebuild.ServiceFacts{IsInPod: b.note.IsFromPod, Began: r.Began, Replaced: []string{wiring.Hostname()}}
+	if b.note.HasNewMachines {
+		facts.Replaced = slices.Concat(facts.Replaced, b.note.OldMembers)
+	}
+
+	for _, seen := range r.CheckTarget().FindServices(ctx, r.checked) {
+		if seen.Machine != wiring.Hostname() && seen.Time.After(facts.LastSeen) {
+			facts.LastMachine, facts.LastSeen = seen.Machine, seen.Time
+		}
+	}
+	return facts
+}
+
+// askToStart reports whether the service is to run here. --yes does not state that another machine has lost it.
+func (b *rebuildRun) askToStart(ctx context.Context, facts rebuild.ServiceFacts) (bool, error) {
+	r := b.run
+	if facts.Place() == rebuild.MaybeElsewhere {
+		return r.askWhether(ctx, "the service no longer runs on "+facts.LastMachine+", and this machine takes it over")
+	}
+	if r.yes {
+		return true, nil
+	}
+	return r.askWhether(ctx, "this machine is to run the service, which takes the backups")
+}
+
+// listKeys adds who must learn of this machine's signing key.
+func (b *rebuildRun) listKeys() {
+	cl := b.run.Cluster
+	if b.note.NewSigner == "" {
+		return
+	}
+
+	b.todo = append(b.todo, setup.DescribeNewSigner(string(cl.IdentityFile), b.note.NewSigner))
+	if b.note.ChartSigns {
+		b.todo = append(b.todo, "Let the Helm chart trust this machine:\n    "+setup.DescribeChartUpgrade(cl.Signers))
+	}
+}
+
+// conclude prints what is left and the last line, and returns the exit code.
+func (b *rebuildRun) conclude(report repaired) int {
+	r := b.run
+	if len(b.todo)+len(report.Problems) > 0 {
+		r.say("Left for you:")
+	}
+	for _, item := range b.todo {
+		r.say("  - %s", item)
+	}
+	for _, p := range report.Problems {
+		r.say("  - %s: %s", p.Severity, safetext.Line(r.Shorten(p.Note())))
+		r.showAdvice(p, "    try")
+	}
+
+	isCritical := func(p check.Entry) bool { return p.Severity == problem.Critical }
+	isPartly := func(s repairStep) bool { return s.Code == cli.ExitPartly }
+	switch {
+	case b.restoreCode == cli.ExitAgents:
+		r.say("%s is rebuilt, but a client lacks data or is not back.", r.Cluster.Name)
+		return cli.ExitAgents
+	case slices.ContainsFunc(report.Problems, isCritical), slices.ContainsFunc(r.steps, isPartly):
+		r.say("%s serves, but is only partly repaired.", r.Cluster.Name)
+		return cli.ExitPartly
+	case b.note.HasNewMachines:
+		r.say("%s is rebuilt, in %.0f s.", r.Cluster.Name, report.Seconds)
+	default:
+		r.say("%s is healthy, and this machine has its configuration.", r.Cluster.Name)
+	}
+	return cli.ExitOK
+}

@@ -1,0 +1,429 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/history/diagnosis"
+	"github.com/requorum/requorum/internal/recovery/rebuild"
+	"github.com/requorum/requorum/internal/sys/loopback"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/text/setting"
+	"github.com/requorum/requorum/restore"
+)
+
+// This file brings the cluster to new machines, before the ordinary repair checks the result.
+
+// A rebuildRun is a repair with a recovered configuration, until the cluster is protected again.
+type rebuildRun struct {
+	run    *repairRun
+	config *recoveredConfig
+	note   *setup.RebuildNote
+
+	cause       diagnosis.CauseReport // of its steps
+	restoreCode int                   // the exit code of its restore
+	isComplete  bool
+	todo        []string // what only a person can do
+}
+
+// newMachines is the kind of the cause of a rebuild's steps.
+const newMachines diagnosis.Kind = "new_machines"
+
+// prepare restores the cluster if all machines are new. isDone reports that the call ends after its plan.
+func (b *rebuildRun) prepare(ctx context.Context) (isDone bool, err error) {
+	r := b.run
+	b.cause = diagnosis.CauseReport{Kind: newMachines, What: "the configuration was recovered"}
+	if !r.Restorable() || r.Cluster.StatefulSet != nil {
+		return false, b.begin()
+	}
+
+	facts, err := b.findMachines(ctx)
+	if err != nil {
+		return false, err
+	}
+	plan := rebuild.Decide(facts)
+	if plan.Task != "" {
+		return false, errors.Join(b.begin(), b.describeTask(plan, facts))
+	}
+
+	needed := rebuild.Answers{Fenced: b.note.OldMembers, GivenUp: plan.GivenUp}
+	if len(plan.Steps) == 0 || b.isOrdinaryForScript(plan, needed) {
+		return false, b.begin()
+	}
+
+	b.showPlan(plan, facts)
+	if r.plan {
+		return true, b.take(ctx, plan.Steps[0], plan, needed, advice.Switch("--dry-run"))
+	}
+
+	wasAsked, err := b.confirmOldMachines(ctx, needed)
+	if err != nil {
+		return false, err
+	}
+	if wasAsked && len(plan.SetAside) > 0 && !plan.Resumes {
+		if err := b.checkStillEmpty(ctx); err != nil {
+			return false, err
+		}
+	}
+
+	b.note.HasNewMachines = true
+	if err := b.begin(); err != nil {
+		return false, err
+	}
+	for _, step := range plan.Steps {
+		var switches []advice.Flag
+		isConfirmed := wasAsked && step != rebuild.Restore // the restore asks after its own plan
+		if r.yes || isConfirmed {
+			switches = append(switches, advice.Switch("--yes"))
+		}
+		if err := b.take(ctx, step, plan, needed, switches...); err != nil {
+			return false, err
+		}
+	}
+	return false, b.reload() // with the files that the steps have written
+}
+
+// checkStillEmpty returns an error if the machines have got keys while a question waited.
+func (b *rebuildRun) checkStillEmpty(ctx context.Context) error {
+	facts, err := b.gather(ctx)
+	if err == nil && !facts.AreAllNew() {
+		return errors.New("a client has written to the empty etcd meanwhile, so it is not set aside: repeat this command")
+	}
+	return err
+}
+
+func (b *rebuildRun) begin() error {
+	b.note.IsInRepair = true
+	return b.config.saveNote()
+}
+
+func (b *rebuildRun) reload() (err error) {
+	t, err := b.config.load()
+	if err == nil {
+		b.run.Target = t
+	}
+	return err
+}
+
+// isOrdinaryForScript reports whether a script has called repair after config recover, for machines with the old
+// addresses. The ordinary repair restores these without a question.
+func (b *rebuildRun) isOrdinaryForScript(plan rebuild.Plan, needed rebuild.Answers) bool {
+	r := b.run
+	isScript := !cli.IsTerminal(r.In) && len(r.source.Stores) == 0 && len(r.answers.Flags()) == 0
+	isPlain := len(plan.Steps) == 1 && len(plan.SetAside) == 0 && len(needed.GivenUp) == 0
+	return isScript && isPlain && !b.note.HasNewMachines && len(b.note.Successors) == 0
+}
+
+// findMachines returns the facts, after it has put the successors of lost machines into the configuration.
+func (b *rebuildRun) findMachines(ctx context.Context) (facts rebuild.Facts, err error) {
+	r := b.run
+	if err := b.placeSuccessors(r.successors); err != nil {
+		return facts, err
+	}
+	r.Reporter.Say("Asking the machines of %s ...", r.Cluster.Name)
+	if facts, err = b.gather(ctx); err != nil || !facts.AreAllNew() || b.isKubernetes() {
+		return facts, err
+	}
+
+	answers, err := b.askForSuccessors(ctx, facts)
+	if err == nil && len(answers) > 0 {
+		if err = b.placeSuccessors(answers); err == nil {
+			facts, err = b.gather(ctx)
+		}
+	}
+	if err != nil || !facts.AreAllNew() {
+		return facts, err
+	}
+
+	// The etcd on a new machine knows its name and its address.
+	var found []setup.Successor
+	for _, m := range facts.Machines {
+		i := slices.IndexFunc(r.Cluster.Members, func(c config.Member) bool { return c.Name == m.Member })
+		if s, differs := setup.FindSuccessor(r.Cluster.Members[i], m.Name, m.PeerURLs); differs {
+			found = append(found, s)
+		}
+	}
+	if len(found) == 0 {
+		return facts, nil
+	}
+	if err := b.editMembers(found); err != nil {
+		return facts, err
+	}
+	return b.gather(ctx)
+}
+
+func (b *rebuildRun) isKubernetes() bool {
+	cl := b.run.Cluster
+	return len(cl.ControlPlane) > 0 ||
+		slices.ContainsFunc(cl.Members, func(m config.Member) bool { return m.ServiceProperties().HasControlPlane })
+}
+
+// askForSuccessors asks where the machines are that cannot be reached. It returns values of --successor.
+func (b *rebuildRun) askForSuccessors(ctx context.Context, facts rebuild.Facts) (answers []string, err error) {
+	r := b.run
+	if !cli.IsTerminal(r.In) {
+		return nil, nil
+	}
+
+	for _, m := range facts.Machines {
+		if m.Unreached == "" {
+			continue
+		}
+		r.say("The machine of %s is not reached: %s", m.Member, safetext.Line(m.Unreached))
+
+		var address string
+		r.Reporter.Aside(func() {
+			address, err = r.Ask(ctx, "Address of the new machine for "+safetext.Line(m.Member)+", or Enter to keep it: ")
+		})
+		if err != nil {
+			return nil, err
+		}
+		if address != "" {
+			answers = append(answers, m.Member+"="+address)
+		}
+	}
+	return answers, nil
+}
+
+// placeSuccessors applies the values of --successor that no earlier call has applied.
+func (b *rebuildRun) placeSuccessors(values []string) error {
+	var successors []setup.Successor
+	for _, value := range values {
+		s, err := setup.ParseSuccessor(value)
+		switch {
+		case err != nil:
+			return cli.Usage("--successor %s: %v", value, err)
+		case b.isKubernetes():
+			return cli.Usage("--successor %s: the certificates and Nodes of Kubernetes need the old names and addresses",
+				value)
+		case !slices.Contains(b.note.Successors, value):
+			successors = append(successors, s)
+			b.note.Successors = append(b.note.Successors, value)
+		}
+	}
+	return b.editMembers(successors)
+}
+
+func (b *rebuildRun) editMembers(successors []setup.Successor) error {
+	r := b.run
+	here := setup.Machine{Name: wiring.Hostname(), HasAddress: func(address string) bool {
+		return !loopback.Host(address) && loopback.IsOwnAddress(address)
+	}}
+	text, err := setup.PlaceSuccessors(b.config.text, r.Cluster, successors, here)
+	if err != nil {
+		return cli.Usage("--successor: %v", err)
+	}
+	if slices.Equal(text, b.config.text) {
+		return nil
+	}
+
+	if _, err := config.ParseTolerant(b.config.file, text, os.LookupEnv); err != nil {
+		return errors.Join(fmt.Errorf("with the new machines, %s would be invalid", b.config.file), err)
+	}
+	if err := errors.Join(b.config.replace(text), b.config.saveNote()); err != nil {
+		return err
+	}
+	for _, s := range successors {
+		r.say("%s becomes %s.", s.Old, s.Describe())
+	}
+	return b.reload()
+}
+
+func (b *rebuildRun) gather(ctx context.Context) (rebuild.Facts, error) {
+	r := b.run
+	members, err := b.members()
+	if err != nil {
+		return rebuild.Facts{}, err
+	}
+
+	site := wiring.SiteOf(r.Target)
+	facts := rebuild.Facts{Machines: site.InspectMachines(ctx, members), HasFiles: len(r.Cluster.Files) > 0,
+		LacksSecrets: b.requireSecrets() != nil, HasBegun: b.note.HasNewMachines}
+
+	isUnreached := func(m rebuild.Machine) bool { return m.Unreached != "" }
+	needsScopes := (facts.AreAllNew() || facts.HasBegun) && !slices.ContainsFunc(facts.Machines, isUnreached)
+	for _, a := range r.Cluster.Agents {
+		if a.Patroni != nil && needsScopes {
+			facts.Scopes = append(facts.Scopes, site.InspectScope(ctx, a.Name(), setting.Texts(a.Patroni.REST)))
+		}
+	}
+	return facts, context.Cause(ctx)
+}
+
+// members returns those that --gone does not give up.
+func (b *rebuildRun) members() ([]restore.Placed, error) {
+	members, err := b.run.MemberHosts()
+	return slices.DeleteFunc(members, func(m restore.Placed) bool { return slices.Contains(b.run.gone, m.Name) }), err
+}
+
+func (b *rebuildRun) requireSecrets() error {
+	r := b.run
+	return r.Config.Require(r.Key("tls"), r.Key("password_file"))
+}
+
+// describeTask returns the error that names the one thing which a person must do.
+func (b *rebuildRun) describeTask(plan rebuild.Plan, facts rebuild.Facts) error {
+	subjects := strings.Join(plan.Subjects, ", ")
+	var details []string
+	for _, m := range facts.Machines {
+		if slices.Contains(plan.Subjects, m.Member) {
+			details = append(details, safetext.Line(cmp.Or(m.Unreached, m.Uninstalled)))
+		}
+	}
+
+	var what string
+	var choices []advice.Choice
+	switch plan.Task {
+	case rebuild.AllowLogin:
+		what = "no login on the machine of " + subjects
+		choices = append(choices, advice.After("start the new machines, and log in on each once with ssh"))
+		if !b.isKubernetes() {
+			var values []string
+			for _, name := range plan.Subjects {
+				values = append(values, name+"=ADDRESS")
+			}
+			choices = append(choices, advice.Repeat(advice.Each("--successor", values...)...).
+				OnlyIf("the new machines have other addresses"))
+		}
+	case rebuild.InstallEtcd:
+		what = "etcd is not installed on the machine of " + subjects
+		choices = append(choices, advice.After("install etcd there, and none of its clients"))
+	case rebuild.ProvideSecrets:
+		what = "this machine lacks files for the login to etcd"
+		problems, _ := errors.AsType[config.Problems](b.requireSecrets())
+		for _, p := range problems {
+			details = append(details, safetext.Line(p.Key+": "+p.What))
+		}
+		choices = append(choices, advice.After("put these files in place, or correct their paths in "+b.config.file))
+	case rebuild.RestorePostgres:
+		what = "no node of " + subjects + " has data of PostgreSQL"
+		choices = append(choices,
+			advice.After("restore PostgreSQL's own backup on one node, and start Patroni on every node"))
+	case rebuild.StartPatroni:
+		what = "etcd serves, and no node of " + subjects + " answers"
+		choices = append(choices, advice.After("start Patroni on every node"))
+	}
+
+	lines := append([]string{what}, slices.Compact(details)...)
+	return &advice.Error{Err: errors.New(strings.Join(lines, "\n  ")), Offer: advice.Of(choices...)}
+}
+
+func (b *rebuildRun) showPlan(plan rebuild.Plan, facts rebuild.Facts) {
+	r := b.run
+	for _, m := range facts.Machines {
+		b.cause.Members = append(b.cause.Members, m.Member)
+	}
+	b.cause.What = "the machines are new: there is no data on " + strings.Join(b.cause.Members, ", ")
+	if plan.Resumes {
+		b.cause.What = "the restore on the new machines is unfinished"
+	}
+
+	var lines []string
+	for _, step := range plan.Steps {
+		switch {
+		case step == rebuild.WriteFiles:
+			lines = append(lines, "write the certificates and keys of the backup")
+		case step == rebuild.RunKubeadm:
+			lines = append(lines, "run kubeadm init on "+strings.Join(facts.Stacked(), ", ")+", without starting an empty etcd")
+		case len(plan.SetAside) > 0:
+			lines = append(lines, "restore etcd, and set aside the empty one on "+strings.Join(plan.SetAside, ", "))
+		default:
+			lines = append(lines, "restore etcd")
+		}
+	}
+	if len(facts.Stacked()) > 0 {
+		lines = append(lines, "let each kubelet renew its certificate")
+	}
+	if slices.ContainsFunc(facts.Machines, func(m rebuild.Machine) bool { return m.HasUnit }) {
+		lines = append(lines, "enable etcd's unit")
+	}
+	if len(r.Cluster.ControlPlane) > 0 {
+		lines = append(lines, "stop for the installer of the control plane")
+	}
+	if setup.ServiceFor(b.config.file) != nil && !b.note.IsFromPod {
+		lines = append(lines, "start requorum's service, after a question")
+	}
+
+	r.say("Cause:  %s.\nRepair:", b.cause.What)
+	for i, line := range lines {
+		r.say("  %d. %s", i+1, line)
+	}
+}
+
+// confirmOldMachines returns an error unless flags or a person give the needed answers.
+func (b *rebuildRun) confirmOldMachines(ctx context.Context, needed rebuild.Answers) (wasAsked bool, err error) {
+	r := b.run
+	if err := r.CheckGone(ctx, r.gone); err != nil {
+		return false, err
+	}
+
+	if !r.answers.Cover(needed) {
+		if wasAsked, err = r.askWhether(ctx, needed.Condition()); err != nil || !wasAsked {
+			return false, cmp.Or(err, needed.Refusal())
+		}
+	}
+	if !r.yes && !cli.IsTerminal(r.In) {
+		return false, errUnconfirmed()
+	}
+	return wasAsked, nil
+}
+
+// take takes one step. A restore whose clients are not all proven lets the rebuild continue, if it has ended.
+func (b *rebuildRun) take(ctx context.Context, step rebuild.Step, plan rebuild.Plan, needed rebuild.Answers,
+	switches ...advice.Flag) error {
+	r := b.run
+	if err := r.HungUp(); err != nil {
+		return fmt.Errorf("%w before this step: repeat the command", err)
+	}
+
+	switch step {
+	case rebuild.WriteFiles:
+		files := advice.Run("restore-files", r.Cluster.Name).With(advice.Each("--without", r.gone...)...)
+		return r.runCommand(ctx, b.cause, files.Command.With(switches...))
+	case rebuild.RunKubeadm:
+		return b.onMembers(ctx, restore.ActInstall, "kubeadm init has run")
+	}
+
+	remedy := diagnosis.Remedy{Action: diagnosis.Restore, Cluster: r.Cluster.Name, Gone: r.gone,
+		Source: diagnosis.Source{From: r.from}, Flags: slices.Concat(needed.Flags(), switches)}
+	if len(plan.SetAside) > 0 {
+		remedy.Flags = append(remedy.Flags, advice.Flag{Name: "--replace-healthy", Value: r.Cluster.Name})
+	}
+	err := r.runCommand(ctx, b.cause, remedy.Command())
+	if b.restoreCode = cli.ExitCode(err, 0); b.restoreCode != cli.ExitAgents {
+		return err
+	}
+
+	facts, gatherErr := b.gather(ctx)
+	isEnded := !slices.ContainsFunc(facts.Machines, func(m rebuild.Machine) bool { return m.HasOpenRun })
+	if gatherErr == nil && isEnded {
+		return nil
+	}
+	return err
+}
+
+// onMembers does an action on the machines of all members, and prints its result.
+func (b *rebuildRun) onMembers(ctx context.Context, action restore.Action, result string) error {
+	members, err := b.members()
+	if err == nil {
+		err = rebuild.Apply(ctx, members, action)
+	}
+	if err != nil {
+		return &advice.Error{Err: err, Offer: advice.Of(advice.After(cli.RepairCause))}
+	}
+
+	if result != "" {
+		b.run.say("  ok  %s", result)
+	}
+	return nil
+}

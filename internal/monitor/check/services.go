@@ -1,0 +1,88 @@
+package check
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/text/advice"
+)
+
+// This file finds what a rebuild can leave wrong with the service: settings that are off, and a second service.
+
+// The names of problems that only check reports.
+const (
+	switchedOff = "switched_off"
+	twoServices = "two_services"
+)
+
+const (
+	watchRecords   = "watch"           // the kind of the records that only serve writes
+	recordsSince   = 150 * time.Minute // each service records the revision once an hour
+	changesSince   = 10 * time.Minute
+	recentRevision = 1000 // how far back the captured changes are listed
+)
+
+// FindServices returns the recent traces of services in the stores, oldest first: captured changes or, in an idle
+// cluster, the hourly records. c has the members.
+func (t Target) FindServices(ctx context.Context, c *Result) (seen []changes.Sighting) {
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return nil
+	}
+
+	var revision int64
+	for _, m := range c.Members {
+		revision = max(revision, m.Revision)
+	}
+	if t.Capture > 0 && revision > 0 {
+		lines, _ := repo.Lines(ctx)
+		listed := repo.Changes().List(ctx, lines, max(0, revision-recentRevision))
+		seen = listed.FindMachines(ctx, time.Now().Add(-changesSince))
+	}
+
+	if len(seen) == 0 {
+		records, _ := repo.RunsOf(ctx, watchRecords, time.Now().Add(-recordsSince)) // check reports such a store
+		for _, r := range records {
+			seen = append(seen, changes.Sighting{Machine: r.Host, Time: r.Started})
+		}
+	}
+
+	slices.SortStableFunc(seen, func(a, b changes.Sighting) int { return a.Time.Compare(b.Time) })
+	return seen
+}
+
+// findRivals returns the last two machines if their services work side by side. A service that was moved has all of its
+// traces before those of its successor. seen is sorted by time.
+func findRivals(seen []changes.Sighting) (first, second string) {
+	var turns []string
+	for _, s := range seen {
+		turns = append(turns, s.Machine)
+	}
+	turns = slices.Compact(turns)
+
+	last := len(turns) - 1
+	if last < 2 || turns[last] != turns[last-2] {
+		return "", ""
+	}
+	return min(turns[last], turns[last-1]), max(turns[last], turns[last-1])
+}
+
+// checkService adds the problems of the service's set-up.
+func (t Target) checkService(ctx context.Context, c *Result) {
+	for _, what := range t.SwitchedOff {
+		c.warn(switchedOff, what+": switched off since the configuration was recovered, because a secret was missing",
+			advice.Run("check", t.Name).After("move that setting from the comment at the end of the configuration into "+
+				"its section, supply its secret, and restart the service; or delete the comment to give it up"))
+	}
+
+	isInHurry := t.Repair != nil || len(c.Facts.Stores.Unseen) > 0 // a silent store would be waited for again
+	if !t.HasOneService || isInHurry {
+		return
+	}
+	if first, second := findRivals(t.FindServices(ctx, c)); first != "" {
+		c.warn(twoServices, "the services on "+first+" and "+second+" both work for this cluster, and send each alert twice",
+			advice.Run("check", t.Name).After("stop one of them, as with systemctl disable --now requorum"))
+	}
+}

@@ -1,0 +1,158 @@
+package rebuild
+
+import (
+	"context"
+	"net"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/hosts/servicekind"
+	"github.com/requorum/requorum/internal/sys/patience"
+	"github.com/requorum/requorum/restore"
+)
+
+// portPatience is how long a port may be silent.
+const portPatience = 5 * time.Second
+
+// A Dialer connects to a host and port.
+type Dialer func(ctx context.Context, address string) (net.Conn, error)
+
+// Answers reports whether something listens at the port of a URL.
+func (dial Dialer) Answers(ctx context.Context, raw string) bool {
+	u, err := url.Parse(raw)
+	if err != nil {
+		return false
+	}
+
+	ctx, cancel := patience.Limit(ctx, portPatience, nil)
+	defer cancel()
+	conn, err := dial(ctx, u.Host)
+	if err != nil {
+		return false
+	}
+	_ = conn.Close() // nothing was sent
+	return true
+}
+
+// A Site has the ways to the machines of a cluster.
+type Site struct {
+	DialEtcd, DialPatroni Dialer
+	// Connect returns a client of etcd. It fails while this machine lacks the files for the login.
+	Connect func(endpoints []string) (*cluster.Client, error)
+	// PatroniNodes reads the disks of the nodes on a machine.
+	PatroniNodes func(ctx context.Context, machine string) ([]agents.PatroniNode, error)
+}
+
+// InspectMachines asks the hosts and the client ports of members, all at the same time. It changes nothing.
+func (s Site) InspectMachines(ctx context.Context, members []restore.Placed) []Machine {
+	machines := make([]Machine, len(members))
+	var asking sync.WaitGroup
+	for i, m := range members {
+		asking.Go(func() { machines[i] = s.inspectMachine(ctx, m) })
+	}
+	asking.Wait()
+	return machines
+}
+
+func (s Site) inspectMachine(ctx context.Context, m restore.Placed) Machine {
+	found := Machine{Member: m.Name, IsStacked: m.ServiceProperties().HasControlPlane,
+		HasUnit: m.ServiceKind() == servicekind.Systemd}
+
+	var asking sync.WaitGroup
+	asking.Go(func() {
+		found.Answers = s.DialEtcd.Answers(ctx, m.ClientURL)
+		found.ServesNoKeys = found.Answers && s.servesNoKeys(ctx, m.ClientURL)
+	})
+	state, err := m.On.Inspect(ctx, restore.InspectRequest{Member: m.Member, Log: true, Deep: true})
+	asking.Wait()
+	if err != nil {
+		found.Unreached = err.Error()
+		return found
+	}
+
+	found.Runs, found.Disk = state.Active || len(state.Running) > 0, judgeDisk(state)
+	found.Answers = found.Answers || len(state.Ports) > 0
+	found.HasOpenRun = state.Journal != nil && state.Journal.Ended.IsZero()
+	for _, p := range state.Problems {
+		if p.Check == "service" && !p.Warn {
+			found.Uninstalled = p.Detail
+		}
+	}
+
+	// A start command comes from the old configuration, and the addresses of a container are not those of its machine.
+	if state.Flags != nil && !m.ServiceProperties().IsScripted {
+		found.Name = state.Flags.Name
+		if !m.ServiceProperties().HasDockerNetwork {
+			found.PeerURLs = state.Flags.AdvertisePeer
+		}
+	}
+	return found
+}
+
+// judgeDisk returns what a disk proves. Users and roles do not count, because installers create them.
+func judgeDisk(s restore.State) Disk {
+	log := s.Log
+	switch {
+	case s.Unseen || s.OtherDir != "":
+		return MayHaveKeys
+	case log == nil:
+		return NoData
+	}
+
+	isWhole := log.Problem == "" && log.Damage == "" && log.DBDamage == ""
+	if isWhole && log.DBRevision == 1 && log.Change <= log.DBIndex {
+		return NoKeys
+	}
+	return MayHaveKeys
+}
+
+func (s Site) servesNoKeys(ctx context.Context, endpoint string) bool {
+	client, err := s.Connect([]string{endpoint})
+	if err != nil {
+		return false
+	}
+	defer client.Close()
+
+	statuses, _ := client.Status(ctx) // the error is that of ctx
+	return slices.ContainsFunc(statuses, func(status cluster.MemberStatus) bool {
+		return status.Err == nil && status.Endpoint == endpoint && status.Revision == 1
+	})
+}
+
+// InspectScope asks the nodes of a Patroni scope at their REST URLs, and reads their disks.
+func (s Site) InspectScope(ctx context.Context, name string, rest []string) Scope {
+	scope := Scope{Name: name, Nodes: len(rest), IsProvenDataless: len(rest) > 0}
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for _, node := range rest {
+		asking.Go(func() {
+			answers := s.DialPatroni.Answers(ctx, node)
+			isDataless := !answers && s.isDataless(ctx, node)
+
+			mu.Lock()
+			defer mu.Unlock()
+			if answers {
+				scope.Answering++
+			}
+			scope.IsProvenDataless = scope.IsProvenDataless && isDataless
+		})
+	}
+	asking.Wait()
+	return scope
+}
+
+// isDataless reports whether the machine of a REST URL was read, and no Patroni there has a data directory.
+func (s Site) isDataless(ctx context.Context, rest string) bool {
+	u, err := url.Parse(rest)
+	if err != nil {
+		return false
+	}
+
+	nodes, err := s.PatroniNodes(ctx, u.Hostname())
+	hasData := func(n agents.PatroniNode) bool { return n.SystemID != "" || !n.Written.IsZero() }
+	return err == nil && !slices.ContainsFunc(nodes, hasData)
+}

@@ -1,0 +1,42 @@
+package rebuild
+
+import (
+	"slices"
+	"time"
+)
+
+// ServiceFacts are what is known about the service that has protected the cluster.
+type ServiceFacts struct {
+	IsInPod bool // as with the Helm chart
+
+	LastMachine string // on which it was last seen, or ""
+	LastSeen    time.Time
+	Began       time.Time // when this command began
+
+	// Replaced are the names of machines that cannot have it any more: this one, and those that stay off.
+	Replaced []string
+}
+
+// A ServicePlace is where the service runs now.
+type ServicePlace int
+
+// The places.
+const (
+	Nowhere        ServicePlace = iota
+	InPod                       // it returns together with its cluster
+	Elsewhere                   // it has worked since this command began
+	MaybeElsewhere              // an idle service leaves no trace, so only a person knows
+)
+
+// Place returns where the service runs now.
+func (f ServiceFacts) Place() ServicePlace {
+	switch {
+	case f.IsInPod:
+		return InPod
+	case f.LastSeen.After(f.Began):
+		return Elsewhere
+	case f.LastMachine == "", slices.Contains(f.Replaced, f.LastMachine):
+		return Nowhere
+	}
+	return MaybeElsewhere
+}
