@@ -27,12 +27,11 @@ type Env struct {
 	Build         Build
 	Resumes       bool // the command may resume an unfinished run
 	AllowUnsigned bool // see AddAllowUnsigned
-	ReportsDisks  bool // the command has missing disks among its results, so they are not logged
 
 	// Unwritten takes the place of the configuration file, for a plan that writes nothing. It is usually nil.
 	Unwritten *config.Config
 
-	diskWarnings *sync.Map // the warnings of missing disks and misplaced paths that were given, as keys
+	diskWarnings *sync.Map // the notices of stores and the warnings of misplaced paths that were given, as keys
 
 	SSH        *ssh.Hosts // that members live on; nil until one is asked for
 	tunnels    *tunnels   // through members' machines
@@ -93,6 +92,7 @@ func (env *Env) loadBy(read func(string, func(string) (string, bool)) (*config.C
 	if err != nil {
 		return nil, cli.SuggestStore(env.Flags, err)
 	}
+	env.UseEnvironment(path)
 	cfg, err := read(path, os.LookupEnv)
 	if err != nil {
 		return nil, err
