@@ -45,11 +45,44 @@ func (h History) FindClone(ctx context.Context, line string) *changes.Fork {
 	}
 	fork.Line, fork.ClusterID = line, h.Lines[i].ClusterID
 
-	if own := &fork.Sides[0]; own.IsHere {
-		own.Revision = changes.Of(h.Backups).WithQueue().List(ctx, h.Lines, own.Revision).Reach(own.Backup).Revision
+	own := &fork.Sides[0]
+	if own.IsHere {
+		own.Revision = h.findReach(ctx, own.Backup)
 		fork.Reached = own.Revision
 	}
+
+	for i, side := range fork.Sides {
+		fork.Sides[i] = h.followRestores(ctx, side)
+	}
+	fork.Sides = slices.CompactFunc(fork.Sides, func(a, b changes.Side) bool { return a.Backup.ID == b.Backup.ID })
 	return fork
+}
+
+// findReach returns the last revision of the captured changes that continue a backup.
+func (h History) findReach(ctx context.Context, b catalog.Snapshot) int64 {
+	return changes.Of(h.Backups).WithQueue().List(ctx, h.Lines, b.Revision).Reach(b).Revision
+}
+
+// followRestores returns the newest backup that the machine of a side has taken after a later restore, or else the side
+// itself. A restore gives the cluster another id, so the sightings end there.
+func (h History) followRestores(ctx context.Context, side changes.Side) changes.Side {
+	for _, l := range slices.Backward(h.Lines) {
+		if l.Line == side.Backup.Line {
+			break
+		}
+		backups := catalog.NewTimeline([]catalog.Line{{Line: l.Line}}, h.Snaps)
+		if l.Run == "" || len(backups) == 0 {
+			continue
+		}
+
+		newest := backups[len(backups)-1]
+		s, isLocal := h.readSighting(ctx, newest)
+		if isLocal && s.machine == side.Machine {
+			side.Backup, side.Revision = newest, h.findReach(ctx, newest)
+			break
+		}
+	}
+	return side
 }
 
 // readSightings returns the sightings since a person has last chosen between two writers, the oldest first. It reads

@@ -1,10 +1,13 @@
 package identity
 
 import (
+	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -72,5 +75,38 @@ func TestIsOfLocalMember(t *testing.T) {
 		if got := isOfLocalMember(m); got != c.want {
 			t.Errorf("endpoint %s beside peer %s: %v", c.endpoint, c.peer, got)
 		}
+	}
+}
+
+// backupsByMachine has the manifests of local members. It maps the id of each backup to the machine that took it.
+type backupsByMachine struct {
+	Backups
+	machines map[string]string
+}
+
+func (b backupsByMachine) Manifest(_ context.Context, s catalog.Snapshot) (catalog.Manifest, error) {
+	return catalog.Manifest{Source: catalog.SourceLive, Host: b.machines[s.ID],
+		Member: &catalog.Origin{ID: "m1", Endpoint: "http://127.0.0.1:2379"}}, nil
+}
+
+// The original was restored after it was cloned, and the clone has continued under the old cluster id.
+func TestFindCloneFollowsRestores(t *testing.T) {
+	at := func(minute int) time.Time { return time.Date(2026, 1, 1, 12, minute, 0, 0, time.UTC) }
+	here, _ := os.Hostname()
+	h := History{
+		Backups: backupsByMachine{machines: map[string]string{"before": here, "after": here, "cloned": "staging"}},
+		Lines: []catalog.Line{{Line: "l1", ClusterID: "old"}, {Line: "l2", ClusterID: "new", Run: "r1"},
+			{Line: "l3", ClusterID: "old"}},
+		Snaps: []catalog.Snapshot{{ID: "before", Committed: true, Line: "l1", Revision: 9, Time: at(1)},
+			{ID: "after", Committed: true, Line: "l2", Revision: catalog.RestoreRaise + 13, Time: at(2)},
+			{ID: "cloned", Committed: true, Line: "l3", Revision: 10, Time: at(3)}},
+	}
+
+	fork := h.FindClone(t.Context(), "l3")
+	if fork == nil {
+		t.Fatal("the clone is not found")
+	}
+	if len(fork.Sides) != 2 || fork.Sides[0].Backup.ID != "after" || fork.Sides[1].Backup.ID != "cloned" {
+		t.Errorf("want the newest backup of each machine, got %+v", fork.Sides)
 	}
 }
