@@ -114,6 +114,8 @@ func TestCauseDeletedFiles(t *testing.T) {
 				command.Run(t, command.Options{Dir: m.DataDir}, "sh", "-c", "rm member/"+c.files).Exits(t, command.ExitOK)
 			}
 
+			s.run("config", "check").Exits(t, command.ExitUsage, "is deleted: do not stop or restart it")
+
 			choices := s.mustLeaveCause(diagnosis.FilesDeleted, command.ExitError).Otherwise
 			last := choices[len(choices)-1] // it needs no etcdctl
 			s.mustRunChoice(last)

@@ -118,6 +118,7 @@ func (s *survey) run(ctx context.Context) {
 			readiness.Clients)
 	}
 	s.addMissingFiles()
+	s.addDeletedFiles(ctx)
 	s.addChecks()
 	s.addHostNeeds()
 }
