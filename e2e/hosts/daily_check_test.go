@@ -40,9 +40,10 @@ func TestDailyCheck(t *testing.T) {
 	const sudo = "runuser -u ann -- env AWS_ACCESS_KEY_ID=incidents AWS_SECRET_ACCESS_KEY=a-secret sudo "
 	const keep = "--preserve-env=AWS_ACCESS_KEY_ID,AWS_SECRET_ACCESS_KEY"
 	const initialize = " requorum init dcs --encrypt --share-secrets --daily-check --store '" + s3Store + "'"
-	h.typeIn(t, sudo+"requorum -c other.yaml init --ssh-user bob --unencrypted --store '"+s3Store+"' || cat other.yaml",
-		"user bob is not let in", "host: ssh://bob@", "restored by a command on each", "ssh-copy-id",
-		"--preserve-env=SSH_AUTH_SOCK", keep)
+	const asBob = sudo + "requorum -c other.yaml init --ssh-user bob --unencrypted --spool-dir /srv/spool --store "
+	h.typeIn(t, asBob+"'"+s3Store+"' || test ! -e other.yaml", keep, "Nothing was written")
+	h.typeIn(t, asBob+"/srv/other; cat other.yaml", "user bob is not let in", "host: ssh://bob@",
+		"--preserve-env=SSH_AUTH_SOCK", "restored by a command on each", "ssh-copy-id")
 	h.typeIn(t, sudo+keep+initialize, "SSH keys of ann", byService, "a restore would work", "the daily check is enabled")
 	h.typeIn(t, "systemctl is-enabled requorum-readiness.timer; requorum check dcs", "enabled", "OK: dcs",
 		" 0 problems; not seen: the free disk space")

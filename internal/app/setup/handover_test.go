@@ -12,7 +12,8 @@ import (
 
 // What a store takes from the shell is saved, unless it expires. Other lines of the configuration stay.
 func TestHandover(t *testing.T) {
-	const head = released.InitMark + "\nclusters:\n  dcs:  # ours\n    endpoints: [http://127.0.0.1:2379]\n    stores: [main]\nstores:\n"
+	const head = released.InitMark +
+		"\nclusters:\n  dcs:  # ours\n    endpoints: [http://127.0.0.1:2379]\n    stores: [main]\nstores:\n"
 	const tail = "# the end\nspool_dir:   /var/spool/requorum\n"
 	const profiles = "[profile long]\naws_access_key_id=id\naws_secret_access_key=hush\nregion=eu-west-3\n" +
 		"[profile short]\naws_access_key_id=id\naws_secret_access_key=hush\naws_session_token=token\n" +

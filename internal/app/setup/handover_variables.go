@@ -43,7 +43,7 @@ func networkVariables() variables {
 	return found
 }
 
-// namedVariables returns those that a configuration names. Each counts as a secret, because that is their usual purpose.
+// namedVariables returns those that a configuration names. Each counts as a secret, as most of them are.
 func namedVariables(configFile string) variables {
 	ofEachUser := []string{"HOME", "USER", "LOGNAME", "PATH", "SHELL"}
 
