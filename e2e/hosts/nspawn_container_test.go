@@ -33,8 +33,8 @@ clusters:
 stores:
   main: {file: {path: /srv/backups}}
 `, 0o644)
-	for range 2 { // the second restarts the service
-		h.typeIn(t, "requorum init dcs", byService)
+	for range 2 { // after an edit, the second restarts the service
+		h.typeIn(t, "touch "+packagedConfig+"; requorum init dcs", byService)
 	}
 	h.exec(t, "systemctl", "stop", "requorum")
 	until(t, "the end of the resolver", func() bool {
