@@ -9,17 +9,23 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-// debianPackage is Debian's own etcd-server, with no setting changed: one member on localhost.
+// debianPackage is Debian's own etcd-server, with no setting changed: one member on localhost. Its
+// administrator comes from a directory, and only the shell of the set-up knows the proxy that leads to the bucket.
 var debianPackage = installation{
 	name: "Debian", client: "a ledger of keys", hosts: 1,
-	system:    func(t testing.TB) string { return debianWith(t, "debian-etcd-1", "etcd-server etcd-client") },
-	equipment: func(testing.TB) equipment { return equipment{} },
+	system: withDirectory(func(t testing.TB) string {
+		return debianWith(t, "debian-etcd-1", "etcd-server etcd-client")
+	}),
+	hasOnlySudo: true,
+	prepare:     func(l *life) { l.shell(moveAnnToDirectory, l.all...) },
+	equipment:   func(testing.TB) equipment { return equipment{} },
 	install: func(l *life) layout {
+		l.placeholders = []string{exportProxy, l.hideBucket()}
 		d := &debianLayout{keyLedger{life: l}}
 		d.layOut()
 		return d
 	},
-	setUp:  instructions{"setup/serve.md", []string{installPackage, exportLogin, initAtAmazon}},
+	setUp:  instructions{"setup/serve.md", []string{installPackage, exportProxy, exportLogin, initAtAmazon}},
 	repair: plainRepair,
 }
 
@@ -53,6 +59,7 @@ func (d *debianLayout) loseData() { d.shell(stopEtcd+"; rm -r /var/lib/etcd/defa
 func (d *debianLayout) comeBack() {
 	d.layOut()
 	d.shell("systemctl disable etcd", d.all[0])
+	d.enter(d.all[0], "setup/serve.md", exportProxy)
 	d.rebuild().Exits(d.t, command.ExitOK, isRebuilt...).Exits(d.t, command.ExitOK, "set aside the empty one")
 	d.shell("systemctl is-enabled etcd", d.all[0])
 }

@@ -13,9 +13,10 @@ import (
 
 // A patroniInstaller puts etcd and Patroni 4 on each of three machines.
 type patroniInstaller struct {
-	name   string
-	isInCI bool
-	speed  *speedTrial
+	name      string
+	isInCI    bool
+	speed     *speedTrial
+	firstNode int // the number of machines before the three, which have only requorum
 
 	etcdVersion, etcdProgram string
 	etcdData, postgresData   string
@@ -84,19 +85,20 @@ func (i patroniInstaller) equipment(t testing.TB) equipment {
 }
 
 func (i patroniInstaller) install(l *life) layout {
-	p := &patroniLayout{life: l, patroniInstaller: i}
+	p := &patroniLayout{life: l, patroniInstaller: i, nodes: l.all[i.firstNode:]}
 	p.layOut()
-	p.shell("systemctl start --no-block etcd", p.all...)
-	p.shell("systemctl start etcd", p.all...)
-	p.all[0].exec(p.t, "bash", "-elc", i.addUsers)
-	p.primary = p.all[1]
-	p.db = p.startDatabase(p.t, p.all, p.primary, i.checkOptions)
+	p.shell("systemctl start --no-block etcd", p.nodes...)
+	p.shell("systemctl start etcd", p.nodes...)
+	p.nodes[0].exec(p.t, "bash", "-elc", i.addUsers)
+	p.primary = p.nodes[1]
+	p.db = p.startDatabase(p.t, p.nodes, p.primary, i.checkOptions)
 	return p
 }
 
 type patroniLayout struct {
 	*life
 	patroniInstaller
+	nodes       []*debian
 	needsBackup bool    // the next proof is the last one on the first machines
 	savedRows   []int64 // that PostgreSQL's backup has at least
 }
@@ -104,12 +106,12 @@ type patroniLayout struct {
 // layOut installs all machines with a new authority, and starts nothing.
 func (p *patroniLayout) layOut() {
 	var peers, clients, addresses []string
-	for n, h := range p.all {
+	for n, h := range p.nodes {
 		peers = append(peers, fmt.Sprintf("%s%d=https://%s:2380", p.member, n+1, h.addr))
 		clients, addresses = append(clients, h.addr+":2379"), append(addresses, h.addr)
 	}
 	ca := newAuthority(p.t)
-	for n, h := range p.all {
+	for n, h := range p.nodes {
 		fill := strings.NewReplacer("<number>", fmt.Sprint(n+1), "<address>", h.addr, "<postgres-data>", p.postgresData,
 			"<addresses>", strings.Join(addresses, ","), "<peers>", strings.Join(peers, ","),
 			"<clients>", strings.Join(clients, ","), "<client-urls>", "https://"+strings.Join(clients, ",https://"))
@@ -122,7 +124,7 @@ func (p *patroniLayout) layOut() {
 			p.shell("chmod 644 "+dir+"/*.crt", h)
 		}
 	}
-	p.shell(p.setOwners+"install -d -o postgres /run/postgresql; systemctl enable etcd patroni", p.all...)
+	p.shell(p.setOwners+"install -d -o postgres /run/postgresql; systemctl enable etcd patroni", p.nodes...)
 }
 
 func (p *patroniLayout) prove() {
@@ -147,24 +149,24 @@ func (p *patroniLayout) backUpPostgres() {
 	p.db.awaitRows(p.t, 1)
 	until(p.t, "Patroni to register later rows", func() bool {
 		var status struct{ Optime int64 }
-		p.must(json.Unmarshal([]byte(p.all[0].exec(p.t, "bash", "-elc",
+		p.must(json.Unmarshal([]byte(p.nodes[0].exec(p.t, "bash", "-elc",
 			p.etcdctl+" get --print-value-only "+p.namespace+"/"+p.scope+"/status")), &status))
 		return status.Optime > parseIDs(p.t, position)[0]
 	})
 }
 
 func (p *patroniLayout) loseData() {
-	p.shell(stopEtcd+"; rm -r "+p.etcdData+"/*", p.all...)
+	p.shell(stopEtcd+"; rm -r "+p.etcdData+"/*", p.nodes...)
 	p.needsBackup = true
 }
 
 // comeBack restores PostgreSQL on a machine that did not lead. The restore must name the loss of its last rows.
 func (p *patroniLayout) comeBack() {
-	p.goneRows, p.primary = without(p.db.ledger(p.t), p.savedRows), p.all[0]
+	p.goneRows, p.primary = without(p.db.ledger(p.t), p.savedRows), p.nodes[0]
 	p.layOut()
 	must(p.t, "cp", "-aT", p.db.app.disk("root", "/srv/base"), p.primary.disk("root", "/srv/base"))
 	p.shell("cp -aT /srv/base "+p.postgresData+"; chown -R postgres: "+p.postgresData+"/", p.primary)
-	p.shell("systemctl start patroni", p.all...)
+	p.shell("systemctl start patroni", p.nodes...)
 
 	rebuilt := p.rebuild().Exits(p.t, command.ExitAgents, isRebuilt...)
 	advised := regexp.MustCompile(`runs\s+acknowledge\s+dcs\s+(\w+)`).FindStringSubmatch(rebuilt.Stdout)

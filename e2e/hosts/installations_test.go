@@ -22,11 +22,15 @@ type installation struct {
 	system      func(testing.TB) string // such as [debianRoot]
 	equipment   func(testing.TB) equipment
 	hasOnlySudo bool // root cannot log in, see [site.addSudoLogin]
+	// prepare adds to blank machines what was there before etcd, such as further users. It can be nil.
+	prepare func(*life)
 	// install lays out the first machines, and returns when the client works.
 	install func(*life) layout
 
 	setUp  instructions
 	repair instructions // after the loss of all data dirs
+	// duringRepair changes the site for that repair. It can be nil.
+	duringRepair func(*life) (afterwards func())
 
 	// repetitions is how often the way back stops for the installer, and is typed again.
 	repetitions int
@@ -76,12 +80,12 @@ func TestInstallations(t *testing.T) {
 		strings.Repeat("| --- ", 5) + "|\n"
 	speeds := ""
 	for _, i := range slices.Concat(kubernetesInstallations,
-		[]installation{autobase, pigsty, debianPackage, apisix, milvus}) {
+		[]installation{autobase, pigsty, percona, debianPackage, apisix, milvus}) {
 		t.Run(i.name, func(t *testing.T) {
 			if !i.isInCI {
 				need.Tier(t, need.Nightly)
 			}
-			l := &life{scene: &scene{t: t, site: newSite(t, 0)}, installation: i, built: built}
+			l := &life{scene: &scene{t: t, site: newSite(t, 0)}, installation: i, built: built, administrator: "ann"}
 			watch := &stopwatch{life: l}
 			if need.Reaches(need.Nightly) {
 				watch.trial = i.speed
@@ -103,6 +107,8 @@ type life struct {
 	*scene
 	installation installation
 	built        release
+
+	administrator string // who types with sudo, if root cannot log in
 
 	placeholders []string // pairs of a text in the manual and its value here, beside those of the bucket
 	exports      string   // the lines with export that were typed in the present shell
@@ -141,7 +147,12 @@ func (l *life) play(watch *stopwatch) (cells []string) {
 	l.proveAll(running)
 
 	running.loseData()
+	afterwards := func() {}
+	if i.duringRepair != nil {
+		afterwards = i.duringRepair(l)
+	}
 	watch.timeRepair(func() { l.follow(i.repair) })
+	afterwards()
 	cells = append(cells, l.logOut())
 	l.awaitBackup()
 	l.proveAll(running)
@@ -179,6 +190,9 @@ func (l *life) prepareMachines() {
 		l.addSudoLogin(l.t, l.all)
 	} else {
 		l.letLogIn(l.t, first, l.all...)
+	}
+	if l.installation.prepare != nil {
+		l.installation.prepare(l)
 	}
 	l.shell("systemctl set-environment AWS_EC2_METADATA_DISABLED=true", first)
 	first.file(l.t, "/etc/apt/apt.conf.d/lab", "APT::Install-Recommends false;\nDpkg::Use-Pty false;\n", 0o644)
@@ -228,7 +242,7 @@ func (l *life) attempt(h *debian, page, line string) command.Result {
 	h.file(l.t, "/root/typed", "cd\n"+l.exports+line+"\n", 0o600)
 	shell := []string{"bash", "-el", "/root/typed"}
 	if l.installation.hasOnlySudo {
-		shell = append([]string{"runuser", "-u", "ann", "--", "sudo", "-i"}, shell...)
+		shell = append([]string{"runuser", "-u", l.administrator, "--", "sudo", "-i"}, shell...)
 	}
 	configured, begun := h.read(l.t, packagedConfig), time.Now()
 	r := converse(l.t, h.login(l.t, "AWS_EC2_METADATA_DISABLED=true"), func(string) bool { return true }, shell...)
@@ -237,6 +251,9 @@ func (l *life) attempt(h *debian, page, line string) command.Result {
 		l.effort.commands++
 	} else {
 		l.effort.edits++
+	}
+	if strings.Contains(r.Stdout+r.Stderr, proxyPassword) {
+		l.t.Error("the output has the password of the proxy")
 	}
 	r.Args = []string{h.name + "#", line}
 	l.t.Log(r)
