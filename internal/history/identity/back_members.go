@@ -18,6 +18,7 @@ import (
 type etcdClient interface {
 	statusReader
 	keyReader
+	keyCounter
 }
 
 type statusReader interface {
@@ -29,8 +30,12 @@ type statusReader interface {
 type keyReader interface {
 	HashKV(ctx context.Context, endpoint string, revision int64) (cluster.Hash, error)
 	ListKeys(ctx context.Context, endpoint string, created int64) ([]*mvccpb.KeyValue, error)
-	CountKeys(ctx context.Context, endpoint string) (int64, error)
 	CompareRows(ctx context.Context, endpoint string, revision int64, rows [][]byte) cluster.Comparison
+}
+
+type keyCounter interface {
+	CountKeys(ctx context.Context, endpoint string) (int64, error)
+	CountKeysAt(ctx context.Context, endpoint string, revision int64) (int64, error)
 }
 
 // mostDiffer reports whether most members have another hash than a backup. A single one may be damaged.
@@ -81,14 +86,24 @@ func (r running) replaces(ctx context.Context, lines []catalog.Line, backup cata
 	return relation == Same || relation == Rebuilt
 }
 
-// compare compares a small database with a backup: by its hash, or after a compaction by its census.
+// compare compares a small database with a backup: by its hash, or after a compaction by the number of its keys and by
+// its census.
 func (r running) compare(ctx context.Context, m catalog.Manifest) cluster.Comparison {
 	if r.DBSizeInUse > cluster.SmallDatabase || m.HashKV.Revision == 0 {
 		return cluster.Incomparable
 	}
-	result, counted := r.compareHash(ctx, m), census.Parse(m.Census)
-	if result != cluster.Incomparable || counted == nil {
+
+	result := r.compareHash(ctx, m)
+	if result != cluster.Incomparable {
 		return result
+	}
+	if r.hadOtherKeyCount(ctx, m) {
+		return cluster.Different
+	}
+
+	counted := census.Parse(m.Census)
+	if counted == nil {
+		return cluster.Incomparable
 	}
 	keys, _ := r.client.ListKeys(ctx, r.Endpoint, counted.Revision) // none after an error
 	for _, k := range keys {
@@ -97,6 +112,16 @@ func (r running) compare(ctx context.Context, m catalog.Manifest) cluster.Compar
 		}
 	}
 	return cluster.Incomparable
+}
+
+// hadOtherKeyCount reports whether the cluster can still be read at the revision of a backup, and had another number of
+// keys then. Any compaction makes hashes incomparable, but one up to this revision leaves it readable.
+func (r running) hadOtherKeyCount(ctx context.Context, m catalog.Manifest) bool {
+	ctx, cancel := context.WithTimeout(ctx, hashPatience)
+	defer cancel()
+
+	keys, err := r.client.CountKeysAt(ctx, r.Endpoint, m.Revision)
+	return err == nil && keys != m.Keys
 }
 
 // compareHash compares the hash with that of a backup, at the revision of the backup.

@@ -25,6 +25,7 @@ type world struct {
 	peerURL      string
 	authRevision uint64
 	keys         int64              // negative if they cannot be counted
+	keysAtBackup int64              // at the revision of a backup
 	lastRows     cluster.Comparison // with the captured changes
 	fall         catalog.Seen
 	hashes       int // how many were asked for
@@ -37,7 +38,8 @@ type world struct {
 
 // newWorld returns three members at revision 150 that continue backup b1 of revision 100.
 func newWorld(t *testing.T) *world {
-	w := &world{t: t, peerURL: "http://127.0.0.1:2380", authRevision: 1, keys: 50, archive: &changes.Archive{}}
+	w := &world{t: t, peerURL: "http://127.0.0.1:2380", authRevision: 1, keys: 50, keysAtBackup: 50,
+		archive: &changes.Archive{}}
 	for i, endpoint := range []string{"a", "b", "c"} {
 		w.members = append(w.members, cluster.MemberStatus{Endpoint: endpoint, ClusterID: 0xc1, MemberID: uint64(i + 1),
 			Leader: 1, Revision: 150, RaftIndex: 160, RaftTerm: 2})
@@ -91,6 +93,13 @@ func (w *world) CountKeys(context.Context, string) (int64, error) {
 		return 0, errors.New("permission denied")
 	}
 	return w.keys, nil
+}
+
+func (w *world) CountKeysAt(_ context.Context, _ string, revision int64) (int64, error) {
+	if revision < w.compacted {
+		return 0, cluster.ErrCompacted
+	}
+	return w.keysAtBackup, nil
 }
 
 func (w *world) Snapshots(context.Context) (snaps []catalog.Snapshot, _ error) {
@@ -287,5 +296,15 @@ func TestUnknownWithoutALeader(t *testing.T) {
 	h, _ := events{onMembers(func(m *cluster.MemberStatus) { m.Leader = 0 })}.compare(t)
 	if !h.Unknown {
 		t.Errorf("got %+v", h)
+	}
+}
+
+// A compaction up to the revision of the backup makes the hashes incomparable, but leaves that revision readable.
+func TestKeyCountAfterACompaction(t *testing.T) {
+	for keys, want := range map[int64]verdict{50: continues, 3: otherData} {
+		got, _ := events{func(w *world) { w.compacted, w.keysAtBackup = 100, keys }}.compare(t)
+		if got.verdict != want {
+			t.Errorf("with %d keys at the revision of the backup: got %q, want %q", keys, got.verdict, want)
+		}
 	}
 }
