@@ -89,6 +89,10 @@ func TestRebuild(t *testing.T) {
 	s.lose()
 	m, stored := s.newMachine(), s.objects()
 
+	elsewhere := m.options()
+	elsewhere.Env = append(elsewhere.Env, "ETCDCTL_ENDPOINTS=staging.invalid:2379")
+	command.Run(t, elsewhere, m.line("--yes")...).Exits(t, command.ExitUsage, "ETCDCTL_ENDPOINTS names no member")
+
 	m.repair("--plan").Exits(t, command.ExitOK, "the machines are new", b.ID, "dcs was not changed")
 	m.mustHaveOnlyTheKey()
 	if !slices.Equal(s.objects(), stored) {

@@ -199,7 +199,7 @@ func (y *year) loseMachines() {
 
 	installWithoutCloud(y.t, h)
 	y.requorum("config", "recover", "dcs", "--store", strings.Replace(s3Store, "backups", "next", 1),
-		"--identity-file", "/root/requorum.key").Exits(y.t, command.ExitOK, "notify.to[0]", "requorum init dcs")
+		"--identity-file", "/root/requorum.key").Exits(y.t, command.ExitOK, "notify.to[0]", "requorum repair dcs")
 	text, restore := h.read(y.t, packagedConfig), []string{"restore", "dcs"}
 	for i, was := range old {
 		text = strings.ReplaceAll(text, was.addr, y.all[i].addr)

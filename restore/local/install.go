@@ -43,12 +43,23 @@ func install(ctx context.Context, m restore.Member) error {
 func enable(ctx context.Context, m restore.Member) error {
 	switch m.ServiceKind() {
 	case servicekind.Systemd:
-		_, err := systemctl.Client{Member: m.Name}.Run(ctx, "enable", "--", systemctl.UnitName(m.Service.Systemd))
-		return err
+		return enableUnit(ctx, m)
 	case servicekind.StaticPod:
 		return finalizeKubelet(ctx, m)
 	}
 	return nil
+}
+
+// enableUnit leaves a generated unit alone, such as a quadlet's, which systemctl cannot enable.
+func enableUnit(ctx context.Context, m restore.Member) error {
+	client, unit := systemctl.Client{Member: m.Name}, systemctl.UnitName(m.Service.Systemd)
+	shown, err := client.Show(ctx, unit, "UnitFileState")
+	if err != nil || shown.Get("UnitFileState") == "generated" {
+		return err
+	}
+
+	_, err = client.Run(ctx, "enable", "--", unit)
+	return err
 }
 
 // finalizeKubelet makes the kubelet use the certificate that it renews, in the place of the one in its kubeconfig.

@@ -25,6 +25,9 @@ func FindEarlierKeys(identityFile string) (*EarlierKeys, error) {
 	if _, err := os.Lstat(identityFile); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+	if err := RefusePlanted(identityFile); err != nil {
+		return nil, err
+	}
 
 	identity, err := seal.ReadIdentityFile(identityFile)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
@@ -16,7 +17,9 @@ import (
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/loopback"
 	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -93,6 +96,9 @@ func (c *recoveredConfig) recoverFrom(ctx context.Context, source *wiring.Source
 	c.cluster, c.note, c.text = got.Backup.Cluster, &got.Note, got.Text
 	wiring.WarnOfOutdatedKey(c.env.App, got.NewerUnsigned, c.file)
 
+	if err := c.refuseOtherEndpoints(); err != nil {
+		return nil, err
+	}
 	if err := c.confirm(ctx); err != nil {
 		return nil, err
 	}
@@ -137,6 +143,40 @@ func hasUsableConfig(ctx context.Context, t *wiring.Target, source *wiring.Sourc
 		return false, nil
 	}
 	return true, nil
+}
+
+// refuseOtherEndpoints returns an error if etcdctl's variable names another cluster than the configuration.
+func (c *recoveredConfig) refuseOtherEndpoints() error {
+	named := os.Getenv("ETCDCTL_ENDPOINTS")
+	if named == "" {
+		return nil
+	}
+	cfg, err := config.ParseTolerant(c.file, c.text, os.LookupEnv)
+	if err != nil {
+		return err
+	}
+
+	var known []string
+	for _, cl := range cfg.Sorted() {
+		known = append(known, setting.Texts(cl.Endpoints)...)
+		for _, m := range cl.Members {
+			known = append(known, string(m.ClientURL))
+		}
+	}
+
+	for endpoint := range strings.SplitSeq(named, ",") {
+		url := "http://" + withoutScheme(endpoint)
+		isKnown := slices.ContainsFunc(known, func(k string) bool { return withoutScheme(k) == withoutScheme(endpoint) })
+		if isKnown || loopback.URL(url) {
+			return nil
+		}
+	}
+	return cli.Usage("ETCDCTL_ENDPOINTS names no member of the cluster in the backup: unset it to repair that cluster, "+
+		"or give --endpoints %s to work on the other one", named)
+}
+
+func withoutScheme(url string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(url, "http://"), "https://")
 }
 
 // confirm shows an untrusted configuration, and returns an error unless a person confirms it.
@@ -211,6 +251,13 @@ func (c *recoveredConfig) continueWith(ctx context.Context, source *wiring.Sourc
 		return nil, nil
 	}
 	c.cluster = clusters[i].Name
+
+	if err := setup.RefusePlanted(c.file); err != nil {
+		return nil, cli.Usage("%v", err)
+	}
+	if err := c.refuseOtherEndpoints(); err != nil {
+		return nil, err
+	}
 
 	wasUntrusted := config.IsUntrusted(c.text)
 	if err := c.confirm(ctx); err != nil {

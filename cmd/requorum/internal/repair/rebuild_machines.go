@@ -57,7 +57,7 @@ func (b *rebuildRun) prepare(ctx context.Context) (isDone bool, err error) {
 	}
 
 	needed := rebuild.Answers{Fenced: b.note.OldMembers, GivenUp: plan.GivenUp}
-	if len(plan.Steps) == 0 || b.isOrdinaryForScript(plan, needed) {
+	if len(plan.Steps) == 0 || b.isOrdinaryForScript(plan, facts) {
 		return false, b.begin()
 	}
 
@@ -117,10 +117,12 @@ func (b *rebuildRun) reload() (err error) {
 
 // isOrdinaryForScript reports whether a script has called repair after config recover, for machines with the old
 // addresses. The ordinary repair restores these without a question.
-func (b *rebuildRun) isOrdinaryForScript(plan rebuild.Plan, needed rebuild.Answers) bool {
+func (b *rebuildRun) isOrdinaryForScript(plan rebuild.Plan, facts rebuild.Facts) bool {
 	r := b.run
 	isScript := !cli.IsTerminal(r.In) && len(r.source.Stores) == 0 && len(r.answers.Flags()) == 0
-	isPlain := len(plan.Steps) == 1 && len(plan.SetAside) == 0 && len(needed.GivenUp) == 0
+	isBlank := func(m rebuild.Machine) bool { return m.Uninstalled != "" }
+	needsSetUp := facts.LacksSecrets || slices.ContainsFunc(facts.Machines, isBlank)
+	isPlain := !needsSetUp && len(plan.SetAside) == 0 && len(plan.GivenUp) == 0
 	return isScript && isPlain && !b.note.HasNewMachines && len(b.note.Successors) == 0
 }
 
