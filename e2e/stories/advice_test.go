@@ -30,11 +30,16 @@ func (c *call) offers() (offers []command.Offer) {
 		}
 		isRepair := next.changesMembers() || slices.Contains([]string{"restore-keys", "lines accept"}, next.name())
 		isAnswer := next.name() == c.name() && c.Code == command.ExitRefused
-		if (isRepair || isAnswer) && !slices.ContainsFunc(next.args, placeholder.MatchString) {
+		if (isRepair || isAnswer || next.confirmsNewStore()) && !slices.ContainsFunc(next.args, placeholder.MatchString) {
 			offers = append(offers, command.Offer{Intro: o.Intro, Args: next.args})
 		}
 	}
 	return offers
+}
+
+// confirmsNewStore reports whether a call acknowledges a store that was empty at a restore. Its id is that of a line.
+func (c *call) confirmsNewStore() bool {
+	return c.name() == "runs acknowledge" && len(c.args) > 3 && strings.HasPrefix(c.args[3], "writes@l")
 }
 
 var placeholder = regexp.MustCompile(`^ID@|FILE$`)
@@ -78,6 +83,8 @@ func (s *site) isTrue(o command.Offer) bool {
 		return false
 	case offered.has("--fenced"), offered.has("--gone"), strings.Contains(o.Intro, "does not serve"):
 		return !s.serves()
+	case offered.confirmsNewStore():
+		return !s.storeMissing
 	}
 	return slices.ContainsFunc(trueConditions, func(condition string) bool {
 		return strings.Contains(o.Intro, condition)
@@ -211,7 +218,7 @@ func (s *site) followAdvice() {
 		if last.Code == -1 {
 			return // the machine may be too busy
 		}
-		if s.isAskedWhichCluster(last) {
+		if s.isAskedWhichCluster(last) || last.confirmsNewStore() {
 			most = 4
 		}
 		if steps == most {

@@ -52,7 +52,7 @@ func (c *call) namesState() bool {
 // missing store has.
 func (s *site) noteGivenUp(c *call, after view) {
 	isAcknowledgement := c.name() == "runs acknowledge" && strings.HasPrefix(c.args[3], "writes@")
-	acceptsPresent := c.name() == "lines accept" || isAcknowledgement
+	acceptsPresent := c.name() == "lines accept" || (isAcknowledgement && !c.confirmsNewStore())
 	hasInstalled := c.namesState() && len(s.histories) > c.before.histories
 	mayHaveFinished := slices.ContainsFunc(s.unfinished, (*call).namesState)
 	if !acceptsPresent && !hasInstalled && !mayHaveFinished {
