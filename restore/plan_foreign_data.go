@@ -95,6 +95,19 @@ func (fl *fleet) describeForeignDisk(ctx context.Context, o *observation, joined
 	return ""
 }
 
+// isEmptySuccessor reports whether the old machines are fenced, and the etcd of a member has never had a key. A package
+// has started it on a new machine, so its disk shows nothing about the cluster.
+func (fl *fleet) isEmptySuccessor(o *observation, name string) bool {
+	i := slices.IndexFunc(fl.Members, func(m Placed) bool { return m.Name == name })
+	if i < 0 || len(fl.answers.Fenced) == 0 {
+		return false
+	}
+
+	return slices.ContainsFunc(o.statuses, func(s cluster.MemberStatus) bool {
+		return s.Endpoint == fl.Members[i].ClientURL && s.Err == nil && s.Revision == 1
+	})
+}
+
 // evidence returns what the configuration and the members' disks contain about the cluster.
 func (fl *fleet) evidence(ctx context.Context, o *observation) identity.Evidence {
 	e := identity.Evidence{Resolve: identity.Lookup(ctx)}
@@ -102,6 +115,10 @@ func (fl *fleet) evidence(ctx context.Context, o *observation) identity.Evidence
 		e.Configured = append(e.Configured, identity.Member{Name: m.Name, PeerURLs: []string{m.PeerURL}})
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.states)) {
+		if fl.isEmptySuccessor(o, name) {
+			continue
+		}
+
 		c := identity.Cluster{Where: "on the disk of " + name}
 		for _, m := range o.states[name].Listed {
 			c.Members = append(c.Members, identity.Member{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs})

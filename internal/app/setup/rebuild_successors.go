@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/sys/loopback"
 	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/restore"
 )
@@ -28,6 +29,17 @@ func (s Successor) Describe() string {
 		return s.Name
 	}
 	return cmp.Or(s.Name, "the machine") + " at " + s.Address
+}
+
+// Moves reports whether the successor has another address than a member that other machines can reach.
+func (s Successor) Moves(m config.Member) bool {
+	old := hostOf(string(m.ClientURL))
+	return s.Old == m.Name && s.Address != "" && s.Address != old && !loopback.Host(old)
+}
+
+// startsAtOwnAddress reports whether the start command of a member has the host of its client URL.
+func startsAtOwnAddress(m config.Member) bool {
+	return strings.Contains(m.Service.Start, "//"+net.JoinHostPort(hostOf(string(m.ClientURL)), ""))
 }
 
 var hostName = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9.])?$`)
@@ -79,6 +91,9 @@ func PlaceSuccessors(text []byte, cl *config.Cluster, successors []Successor, he
 	for _, s := range successors {
 		i := slices.IndexFunc(cl.Members, func(m config.Member) bool { return m.Name == s.Old })
 		switch {
+		case i >= 0 && s.Moves(cl.Members[i]) && startsAtOwnAddress(cl.Members[i]):
+			return nil, fmt.Errorf("service.start of %s has the address of the old machine: correct it in the "+
+				"configuration, and repeat this command", s.Old)
 		case i >= 0:
 			members[i] = succeed(members[i], s, here, moved)
 		case s.Name == "" && hasNodeAt(cl, s.Old):

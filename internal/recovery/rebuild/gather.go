@@ -123,6 +123,22 @@ func (s Site) servesNoKeys(ctx context.Context, endpoint string) bool {
 	})
 }
 
+// FindServing returns those of the endpoints at which something answers that is not proven to be an empty etcd.
+func (s Site) FindServing(ctx context.Context, endpoints []string) []string {
+	serving := make([]string, len(endpoints))
+	var asking sync.WaitGroup
+	for i, endpoint := range endpoints {
+		asking.Go(func() {
+			if s.DialEtcd.Answers(ctx, endpoint) && !s.servesNoKeys(ctx, endpoint) {
+				serving[i] = endpoint
+			}
+		})
+	}
+	asking.Wait()
+
+	return slices.DeleteFunc(serving, func(endpoint string) bool { return endpoint == "" })
+}
+
 // InspectScope asks the nodes of a Patroni scope at their REST URLs, and reads their disks.
 func (s Site) InspectScope(ctx context.Context, name string, rest []string) Scope {
 	scope := Scope{Name: name, Nodes: len(rest), IsProvenDataless: len(rest) > 0}

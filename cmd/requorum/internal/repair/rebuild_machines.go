@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/app/config"
@@ -129,7 +130,7 @@ func (b *rebuildRun) isOrdinaryForScript(plan rebuild.Plan, facts rebuild.Facts)
 // findMachines returns the facts, after it has put the successors of lost machines into the configuration.
 func (b *rebuildRun) findMachines(ctx context.Context) (facts rebuild.Facts, err error) {
 	r := b.run
-	if err := b.placeSuccessors(r.successors); err != nil {
+	if err := b.placeSuccessors(ctx, r.successors); err != nil {
 		return facts, err
 	}
 	r.Reporter.Say("Asking the machines of %s ...", r.Cluster.Name)
@@ -139,7 +140,7 @@ func (b *rebuildRun) findMachines(ctx context.Context) (facts rebuild.Facts, err
 
 	answers, err := b.askForSuccessors(ctx, facts)
 	if err == nil && len(answers) > 0 {
-		if err = b.placeSuccessors(answers); err == nil {
+		if err = b.placeSuccessors(ctx, answers); err == nil {
 			facts, err = b.gather(ctx)
 		}
 	}
@@ -158,7 +159,7 @@ func (b *rebuildRun) findMachines(ctx context.Context) (facts rebuild.Facts, err
 	if len(found) == 0 {
 		return facts, nil
 	}
-	if err := b.editMembers(found); err != nil {
+	if err := b.editMembers(ctx, found); err != nil {
 		return facts, err
 	}
 	return b.gather(ctx)
@@ -198,7 +199,7 @@ func (b *rebuildRun) askForSuccessors(ctx context.Context, facts rebuild.Facts) 
 }
 
 // placeSuccessors applies the values of --successor that no earlier call has applied.
-func (b *rebuildRun) placeSuccessors(values []string) error {
+func (b *rebuildRun) placeSuccessors(ctx context.Context, values []string) error {
 	var successors []setup.Successor
 	for _, value := range values {
 		s, err := setup.ParseSuccessor(value)
@@ -213,11 +214,36 @@ func (b *rebuildRun) placeSuccessors(values []string) error {
 			b.note.Successors = append(b.note.Successors, value)
 		}
 	}
-	return b.editMembers(successors)
+	return b.editMembers(ctx, successors)
 }
 
-func (b *rebuildRun) editMembers(successors []setup.Successor) error {
+// refuseServingPredecessors returns an error if a machine that gets a successor still answers. Afterwards the
+// configuration has only the new address, and a restore there would create a second cluster.
+func (b *rebuildRun) refuseServingPredecessors(ctx context.Context, successors []setup.Successor) error {
+	var old []string
+	for _, m := range b.run.Cluster.Members {
+		if slices.ContainsFunc(successors, func(s setup.Successor) bool { return s.Moves(m) }) {
+			old = append(old, string(m.ClientURL))
+		}
+	}
+
+	serving := wiring.SiteOf(b.run.Target).FindServing(ctx, old)
+	if len(serving) == 0 {
+		return nil
+	}
+	return agents.Refusal{
+		What: "the old machine still answers at " + strings.Join(serving, ", "),
+		Risk: "a restore on its successor creates a second cluster, which lacks the last writes",
+	}.Offering(advice.After("leave out --successor, to keep the old machine"),
+		advice.After("take a backup, and stop etcd on the old machine for good"))
+}
+
+func (b *rebuildRun) editMembers(ctx context.Context, successors []setup.Successor) error {
 	r := b.run
+	if err := b.refuseServingPredecessors(ctx, successors); err != nil {
+		return err
+	}
+
 	here := setup.Machine{Name: wiring.Hostname(), HasAddress: func(address string) bool {
 		return !loopback.Host(address) && loopback.IsOwnAddress(address)
 	}}
