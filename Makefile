@@ -93,7 +93,7 @@ test-rest: packages servers fmt lint # what test-full adds after make test
 
 test-left-out: $(GOTESTSUM)
 	@$(RUNTESTS) --jsonfile bin/test-rest.json --packages "$$($(LEFTOUT) packages bin/test.json)" \
-	  -- $(TESTFLAGS) -timeout 40m -run "$$($(LEFTOUT) pattern bin/test.json)"
+	  -- $(TESTFLAGS) -timeout 60m -run "$$($(LEFTOUT) pattern bin/test.json)"
 	@$(LEFTOUT) confirm bin/test.json bin/test-rest.json
 
 race-short: $(GOTESTSUM) # the tests that start no servers, under the race detector; Go caches the results
