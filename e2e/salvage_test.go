@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -64,6 +65,11 @@ func TestSalvageAfterABadPage(t *testing.T) {
 	s.losePages("/data/050")
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "its complete raft log")
 	etcdtest.MustEqual(t, want, s.rows())
+
+	// The store had no backup, like the mount point of a missing disk.
+	warned := s.run("check", "dcs", "--wait", "0").Exits(t, checkWarning, "was empty at restore")
+	s.run("runs", "acknowledge", "dcs", regexp.MustCompile(`writes@\w+`).FindString(warned.Stdout)).
+		Exits(t, command.ExitOK)
 
 	// The log of the restored cluster needs a backup. With the last page, the revision of the disk is lost, too.
 	s.writeRows(90, 400, "two")
