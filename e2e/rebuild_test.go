@@ -236,6 +236,7 @@ ip address del 192.0.2.1/32 dev lo; ip address add 192.0.2.2/32 dev lo
 again="requorum repair --store store --identity-file requorum.key --yes"
 $again --successor other=192.0.2.2 || echo "unknown $?"
 $again --successor old=192.0.2.2:2379 || echo "port $?"
+sed -i '/start:/s/192.0.2.1/192.0.2.2/g' requorum.yaml
 $again --successor old=new@192.0.2.2 || echo "unanswered $?"
 $again --successor old=new@192.0.2.2 || echo "repeated $?"
 grep -e name: -e _url: requorum.yaml`).Exits(t, command.ExitOK, "unknown 2", "port 2", "unanswered 14", "repeated 14",
