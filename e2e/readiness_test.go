@@ -304,8 +304,8 @@ func TestDailyCheckRefusesOpenFiles(t *testing.T) {
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
 	s.replace("\nstores:", "\nssh: {config: ssh_config}\nstores:")
 	s.file("ssh_config", "")
-	s.file("environment", "")
-	for _, name := range []string{"requorum.yaml", "ssh_config", "environment", "."} {
+	s.file("requorum.environment", "")
+	for _, name := range []string{"requorum.yaml", "ssh_config", "requorum.environment", "."} {
 		path := filepath.Join(s.dir, name)
 		tool(t, "chmod", "o+w", path)
 		s.run("check-readiness").Exits(t, command.ExitError, "another user can change it", "chmod go-w "+path)
