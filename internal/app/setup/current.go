@@ -44,5 +44,12 @@ func FindCurrentBackup(ctx context.Context, cfg *config.Config, repo *repository
 	if !isCurrent || !isEverywhere {
 		return ""
 	}
+
+	// A call by flags can have taken it, which signs nothing.
+	m, err := repo.Manifest(ctx, newest)
+	lacksSignature := repo.Changes().Trust.Requires() && m.Signature == ""
+	if err != nil || lacksSignature {
+		return ""
+	}
 	return newest.ID
 }
