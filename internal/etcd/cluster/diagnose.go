@@ -50,9 +50,14 @@ func (e *endpoint) diagnose(ctx context.Context) *diagnosis {
 	config := e.tls.Clone()
 	config.NextProtos = []string{"h2"}
 	secured := tls.Client(conn, config)
-	if err := secured.HandshakeContext(ctx); err != nil {
+	err = secured.HandshakeContext(ctx)
+	if isClosedByServer(err) {
+		return e.diagnoseEarlyClose(ctx, err)
+	}
+	if err != nil {
 		return e.diagnoseTLS(ctx, err)
 	}
+
 	// With TLS 1.3, the client completes the handshake before the server checks the client certificate. So the result
 	// of this check is in the first response.
 	err = exchangePreface(secured)
@@ -154,17 +159,45 @@ func diagnoseDial(err error) *diagnosis {
 	return f
 }
 
+func isClosedByServer(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+}
+
+// diagnoseEarlyClose returns the reason why the server closed the connection before the end of the TLS handshake.
+//
+// That is no refusal, because a server that rejects a certificate sends an alert. A member that has had no quorum since
+// its start leaves connections waiting, and they are reset when its process ends. A proxy in front of a stopped member
+// closes them, too.
+func (e *endpoint) diagnoseEarlyClose(ctx context.Context, err error) *diagnosis {
+	if e.acceptsPlain(ctx) {
+		d := e.diagnoseNoTLS()
+		d.sentinels, d.err = []error{ErrTLS}, err
+		return d
+	}
+
+	return &diagnosis{
+		what:      "it closed the connection without an answer",
+		advice:    "the process may have just ended, or a proxy may not reach it: look at it on its host",
+		sentinels: []error{ErrSilent},
+		err:       err,
+	}
+}
+
+func (e *endpoint) diagnoseNoTLS() *diagnosis {
+	return &diagnosis{what: "the server does not speak TLS", advice: "write the endpoint as http://" + e.host}
+}
+
 // diagnoseTLS returns the reason why a TLS handshake failed.
 func (e *endpoint) diagnoseTLS(ctx context.Context, err error) *diagnosis {
 	if ctx.Err() != nil {
 		return noResponse(err)
 	}
-	d := e.diagnoseHandshake(ctx, err)
+	d := e.diagnoseHandshake(err)
 	d.sentinels, d.err = []error{ErrTLS}, err
 	return d
 }
 
-func (e *endpoint) diagnoseHandshake(ctx context.Context, err error) *diagnosis {
+func (e *endpoint) diagnoseHandshake(err error) *diagnosis {
 	var (
 		record    tls.RecordHeaderError
 		authority x509.UnknownAuthorityError
@@ -172,10 +205,9 @@ func (e *endpoint) diagnoseHandshake(ctx context.Context, err error) *diagnosis 
 		host      x509.HostnameError
 		remote    *net.OpError
 	)
-	closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
 	switch {
-	case closed && e.acceptsPlain(ctx), errors.As(err, &record):
-		return &diagnosis{what: "the server does not speak TLS", advice: "write the endpoint as http://" + e.host}
+	case errors.As(err, &record):
+		return e.diagnoseNoTLS()
 	case errors.As(err, &authority):
 		return diagnoseAuthority(authority.Cert)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
@@ -184,8 +216,8 @@ func (e *endpoint) diagnoseHandshake(ctx context.Context, err error) *diagnosis 
 		return e.diagnoseHostname(host.Certificate)
 	case errors.As(err, &remote) && remote.Op == "remote error":
 		return e.diagnoseAlert(remote.Err)
-	case closed:
-		return &diagnosis{what: "the server closed the connection during the TLS handshake",
+	case isClosedByServer(err):
+		return &diagnosis{what: "the server closed the connection after the TLS handshake",
 			advice: "it may want another client certificate: look at the log of this member"}
 	}
 	return &diagnosis{what: fmt.Sprintf("TLS: %v", err)}
