@@ -186,7 +186,7 @@ func (s *Store) delete(ctx context.Context, key string) error {
 		return nil // os.Remove would take an empty directory too
 	}
 
-	ctx = context.WithoutCancel(ctx) // so that the result says whether the object is gone
+	ctx = context.WithoutCancel(ctx) // so that the result reports whether the object is gone
 	if err := s.fs.Do(ctx, func() error { return os.Remove(target) }); err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func findForeignAnswer(err error) (answer foreignAnswer, found bool) {
 	answer = foreignAnswer{failed.Response.Response}
 
 	if answer.Request != nil && answer.Request.Method == http.MethodHead {
-		return answer, false // it has no body, whoever sent it
+		return answer, false // the answers of S3 to HEAD have no body either
 	}
 
 	contentType := answer.Header.Get("Content-Type")

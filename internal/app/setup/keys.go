@@ -10,6 +10,7 @@ import (
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/sys/disk"
 )
 
 // EarlierKeys are those that an earlier init has left beside the configuration.
@@ -25,7 +26,7 @@ func FindEarlierKeys(identityFile string) (*EarlierKeys, error) {
 	if _, err := os.Lstat(identityFile); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	if err := RefusePlanted(identityFile); err != nil {
+	if err := disk.RefusePlanted(identityFile); err != nil {
 		return nil, err
 	}
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest/need"
+	"github.com/requorum/requorum/internal/sys/disk"
 )
 
 func TestKeyOfAnotherUserIsNotAdopted(t *testing.T) {
@@ -17,7 +18,7 @@ func TestKeyOfAnotherUserIsNotAdopted(t *testing.T) {
 	if err := errors.Join(os.WriteFile(key, nil, 0o600), os.Chown(key, 12345, 0), os.Chmod(dir, 0o755)); err != nil {
 		t.Fatal(err)
 	}
-	if err := RefusePlanted(key); err != nil {
+	if err := disk.RefusePlanted(key); err != nil {
 		t.Errorf("only root can have put the file there, but: %v", err)
 	}
 
@@ -29,7 +30,7 @@ func TestKeyOfAnotherUserIsNotAdopted(t *testing.T) {
 	}
 
 	t.Setenv("SUDO_UID", "12345")
-	if err := RefusePlanted(key); err != nil {
+	if err := disk.RefusePlanted(key); err != nil {
 		t.Errorf("the file is that of the user who has called sudo, but: %v", err)
 	}
 }

@@ -252,7 +252,7 @@ func (c *recoveredConfig) continueWith(ctx context.Context, source *wiring.Sourc
 	}
 	c.cluster = clusters[i].Name
 
-	if err := setup.RefusePlanted(c.file); err != nil {
+	if err := disk.RefusePlanted(c.file); err != nil {
 		return nil, cli.Usage("%v", err)
 	}
 	if err := c.refuseOtherEndpoints(); err != nil {

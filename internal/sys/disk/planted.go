@@ -1,4 +1,4 @@
-package setup
+package disk
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 )
 
 // RefusePlanted returns an error if another user can have put a file in place, as in /tmp. It is for files that are
-// found without a flag. Root, the caller, and the user who has called sudo are trusted.
+// found without a flag. It trusts root and the caller, as [FindChangeable] does, and also the user who has called sudo.
 func RefusePlanted(path string) error {
 	file, err := os.Lstat(path)
 	if err != nil {
