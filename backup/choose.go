@@ -29,9 +29,8 @@ type clusterState struct {
 // checkHolds looks for a restore of this cluster. Its data may be discarded soon, and its members may be half restored.
 func (r *backupRun) checkHolds(ctx context.Context) error {
 	holds, err := r.Repository.Holds(ctx)
-	if r.isNew(err) {
-		r.warn("it is unknown whether a restore of the cluster is running: %v", err)
-	}
+	r.unreadHolds = err
+
 	for _, h := range holds {
 		if h.Run == r.Run {
 			continue
@@ -48,6 +47,19 @@ func (r *backupRun) checkHolds(ctx context.Context) error {
 			h.Run, h.Owner, h.Started.UTC().Format(time.RFC3339))
 	}
 	return nil
+}
+
+// warnOfUnreadHolds reports a failure of checkHolds once. It is called when a store has taken the data, because a run
+// without a backup has an error that names the cause, and the warning would only be in its way.
+func (r *backupRun) warnOfUnreadHolds() {
+	err := r.unreadHolds
+	if err == nil {
+		return
+	}
+
+	r.unreadHolds = nil
+	r.isNew(err) // later failures of these stores need no warning
+	r.warn("it is unknown whether a restore of the cluster is running: %v", err)
 }
 
 // chooseMembers asks all members for their status, chooses those that can be backed up, and determines the line of the

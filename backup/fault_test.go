@@ -326,7 +326,28 @@ func TestStores(t *testing.T) {
 		if strings.Contains(err.Error(), "snapshot from") {
 			t.Errorf("%q blames the member", err)
 		}
+		if log := b.log.String(); log != "" {
+			t.Errorf("the error has the cause, but the log has:\n%s", log)
+		}
 		b.empty(t)
+	})
+	t.Run("unread holds are a warning only with a backup", func(t *testing.T) {
+		fail := func(_, _ string) error { return storagetest.ErrInjected }
+		unlisted := storagetest.Break(memory.New(time.Now), storagetest.Faults{List: fail})
+
+		alone := newBed(t, servers, unlisted)
+		_, err := backup.Take(t.Context(), alone.options())
+		if log := alone.log.String(); !errors.Is(err, storagetest.ErrInjected) || log != "" {
+			t.Errorf("want only an error, got %v after:\n%s", err, log)
+		}
+
+		const warning = "it is unknown whether a restore"
+		beside := newBed(t, servers, memory.New(time.Now), unlisted)
+		r, err := backup.Take(t.Context(), beside.options())
+		isStored := strings.Contains(strings.Join(r.Manifest.Warnings, "\n"), warning)
+		if log := beside.log.String(); !isStored || strings.Count(log, warning) != 1 {
+			t.Errorf("want it once, and in the manifest; got %q and %v after:\n%s", r.Manifest.Warnings, err, log)
+		}
 	})
 	t.Run("what is stored is not what was sent", func(t *testing.T) {
 		flip := func(key string, r io.Reader) io.Reader {

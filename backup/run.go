@@ -25,6 +25,8 @@ type backupRun struct {
 	seen     *catalog.Seen   // the highest revision and raft term of the cluster
 	reported map[string]bool // the stores whose failure was reported already
 
+	unreadHolds error // why a restore may be running unseen; nil once that is reported
+
 	mu       sync.Mutex // for the fields below
 	seconds  map[string]float64
 	warnings []string

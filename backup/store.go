@@ -80,6 +80,8 @@ func (r *backupRun) commit(ctx context.Context, source *clusterState, up *reposi
 		r.isNew(err) // the repository has logged it
 		r.addWarning(err.Error())
 	}
+	r.warnOfUnreadHolds()
+
 	done := r.startStage(StageCommit, 0)
 	defer done("")
 	if err := up.Facts(ctx, manifest.Revision, facts); err != nil {

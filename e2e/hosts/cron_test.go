@@ -58,8 +58,8 @@ func TestCronIsQuiet(t *testing.T) {
 	mail, _, _ := strings.Cut(h.read(t, "/var/mail/all"), "END OF MAIL")
 	_, body, _ := strings.Cut(mail, "\n\n")
 	t.Log(body)
-	hasOneError := strings.Count("\n"+body, "\nrequorum: ") == 1
-	if !hasOneError || !strings.Contains(body, "requorum: store main: the secret key is wrong") {
-		t.Errorf("want one error that names the store and its secret:\n%s", mail)
+	isOneMessage := strings.Count(body, "the secret key is wrong") == 1 && !strings.Contains(body, "warning")
+	if !isOneMessage || !strings.HasPrefix(body, "requorum: store main: ") {
+		t.Errorf("want only an error that begins with the store, and names its secret once:\n%s", mail)
 	}
 }

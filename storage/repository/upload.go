@@ -88,8 +88,11 @@ func (u *Upload) Data(ctx context.Context, open Source) (catalog.Object, error) 
 		if own, ok := errors.AsType[*localError](err); ok {
 			return catalog.Object{}, fmt.Errorf("uploading %s to store %s: %w", u.snap.ID, s.Name, own.err)
 		}
-		u.r.log.Warn("the store did not take the backup", "backup", u.snap.ID, "store", s.Name, "error", err)
+
 		u.refused = append(u.refused, &StoreError{s.Name, err})
+		if isLast := len(u.refused) == len(u.r.stores); !isLast { // the error names the last one
+			u.r.log.Warn("the store did not take the backup", "backup", u.snap.ID, "store", s.Name, "error", err)
+		}
 	}
 	return catalog.Object{}, fmt.Errorf("uploading %s: %w: %w", u.snap.ID, ErrNoStore, errors.Join(u.refused...))
 }
