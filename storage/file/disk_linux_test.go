@@ -56,8 +56,8 @@ func TestReadOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := s.Put(t.Context(), "other", strings.NewReader("x")); !errors.Is(err, storage.ErrDenied) ||
-		!strings.Contains(err.Error(), "read-only") {
-		t.Errorf("put on a read-only disk: %v, want ErrDenied", err)
+		!strings.Contains(err.Error(), "read-only") || !strings.Contains(err.Error(), "option rw") {
+		t.Errorf("put on a read-only disk: %v, want ErrDenied with its cause and remedy", err)
 	}
 	if err := s.Delete(t.Context(), "k"); !errors.Is(err, storage.ErrDenied) {
 		t.Errorf("delete on a read-only disk: %v, want ErrDenied", err)

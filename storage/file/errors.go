@@ -18,6 +18,8 @@ const (
 		"immutable file needs chattr -i"
 	adviceSquash = "even root is denied: an NFS export needs the option no_root_squash; elsewhere, run as the owner " +
 		"of the directory"
+	adviceReadOnly = "if dmesg shows errors of the disk, repair its file system; otherwise mount it with the option " +
+		"rw, which the export of a share needs too"
 	adviceMount = "check the disk or the mount: see dmesg"
 )
 
@@ -43,7 +45,7 @@ func (s *Store) wrapError(ctx context.Context, op, key string, err error) error 
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		e.Kind, e.Advice = storage.ErrFull, "free some space there, or delete old backups with expire --now"
 	case errors.Is(err, syscall.EROFS):
-		e.Kind, e.Advice = storage.ErrDenied, "the file system is mounted read-only"
+		e.Kind, e.Advice = storage.ErrDenied, adviceReadOnly
 	case errors.Is(err, syscall.EACCES) && os.Geteuid() == 0: // no mode denies root; a server does
 		e.Kind, e.Advice = storage.ErrDenied, adviceSquash
 	case errors.Is(err, fs.ErrPermission):

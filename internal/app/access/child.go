@@ -33,7 +33,8 @@ func RunChild() (isChild bool) {
 
 	var reply *failure
 	if err := r.perform(context.Background()); err != nil {
-		reply = &failure{Text: err.Error(), IsDenied: errors.Is(err, storage.ErrDenied)}
+		isReadOnly := errors.Is(err, syscall.EROFS) // no other owner would help
+		reply = &failure{Text: err.Error(), IsDenied: errors.Is(err, storage.ErrDenied) && !isReadOnly}
 		if described, ok := errors.AsType[*storage.Error](err); ok && reply.IsDenied {
 			reply.Text = described.Err.Error() // the parent has better advice
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history/state"
@@ -92,6 +93,8 @@ func choicesByKind(err error) []advice.Choice {
 	case errors.Is(err, storage.ErrFull):
 		return []advice.Choice{advice.After("make room in the store"),
 			advice.Run("expire").With(advice.Switch("--now")).Losing("the backups that the retention does not keep")}
+	case isOfStore && errors.Is(ofStore, syscall.EROFS):
+		return []advice.Choice{advice.After("make the read-only file system of the store writable")}
 	case isOfStore && errors.Is(ofStore.Kind, storage.ErrRefused): // this class says nothing about the remedy
 		return []advice.Choice{advice.After(cmp.Or(ofStore.Advice, RepairCause))}
 	case isOfStore:
