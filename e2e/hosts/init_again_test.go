@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
@@ -62,4 +63,30 @@ func TestInitUntilNothingIsLeft(t *testing.T) {
 	h.typeIn(t, "systemctl start requorum-readiness || journalctl -u requorum-readiness -o cat -n 9",
 		"chown root /opt/status")
 	member.exec(t, "test", "!", "-e", "/root/ran")
+}
+
+// The failure of a service ends the wait of init, also if its API demands a client certificate.
+func TestInitWithClientCA(t *testing.T) {
+	t.Parallel()
+	need.Tier(t, need.Nightly)
+	s, hosts := newDebians(t, 1)
+	h := hosts[0]
+	h.installUnit(t, hosts)
+	s.serves(t, s.client(t, h.host))
+	installWithoutCloud(t, h)
+	h.typeIn(t, "requorum init dcs --unencrypted --store /srv/backups", byService)
+
+	certs := etcdtest.NewCerts(t, filepath.Join(t.TempDir(), "certs"))
+	for name, from := range map[string]string{"ca": certs.CA, "cert": certs.Server.Cert, "key": certs.Server.Key} {
+		h.file(t, "/etc/requorum/api."+name, must(t, "cat", from), 0o640)
+	}
+	const serve = "serve: {tls: {cert: api.cert, key: api.key, client_ca: api.ca}}\n"
+	h.file(t, packagedConfig, h.read(t, packagedConfig)+serve, 0o640)
+	h.exec(t, "sh", "-ec", "chgrp requorum /etc/requorum/api.* "+packagedConfig+"; systemctl stop requorum")
+
+	const dropIn = "/etc/systemd/system/requorum.service.d/store.conf"
+	h.file(t, dropIn, "[Service]\nReadOnlyPaths=/srv/backups\n", 0o644)
+	h.typeIn(t, "systemctl daemon-reload; timeout 120 requorum init dcs || echo code $?", "waiting up to 2h",
+		"its log has the cause", "code 3")
+	h.typeIn(t, "rm "+dropIn+"; systemctl daemon-reload; requorum init dcs", byService)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/unitstatus"
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/monitor/metrics"
@@ -17,10 +18,11 @@ import (
 	"github.com/requorum/requorum/internal/text/problem"
 )
 
-// events forwards what happens in serve to the metrics and the notifications. It implements [daemon.Events].
+// events forwards what happens in serve to the metrics, the notifications and systemd. It implements [daemon.Events].
 type events struct {
 	metrics  *metrics.Metrics
 	notifier *notify.Notifier
+	status   *unitstatus.Status
 	service  *daemon.Service // set before the notifier runs
 
 	receivers config.Receivers // of the configuration in use; one goroutine reloads
@@ -30,7 +32,7 @@ type events struct {
 }
 
 func newEvents(o Options, cfg *config.Config) (*events, error) {
-	e := &events{metrics: metrics.New(o.Version, o.Commit)}
+	e := &events{metrics: metrics.New(o.Version, o.Commit), status: unitstatus.New(systemd{log: o.Log}.status)}
 	var err error
 	if e.receivers, err = config.NewReceivers(cfg, o.Host, config.Receivers{}); err != nil {
 		return nil, err
@@ -180,6 +182,7 @@ func (e *events) StateChanged(s daemon.State) {
 // Alerted implements [daemon.Events].
 func (e *events) Alerted(a daemon.Alert) {
 	e.metrics.Problem(a.Cluster, a.Name, a.Severity, a.Over)
+	e.status.Update(a)
 	switch {
 	case a.Unseen:
 		e.notifier.Drop(a.Cluster, a.Name)

@@ -16,6 +16,9 @@ func (s systemd) ready()    { s.notify(daemon.SdNotifyReady) }
 func (s systemd) stopping() { s.notify(daemon.SdNotifyStopping) }
 func (s systemd) alive()    { s.notify(daemon.SdNotifyWatchdog) }
 
+// status sets the text that systemctl status shows.
+func (s systemd) status(text string) { s.notify("STATUS=" + text) }
+
 // reloading includes the time, because Type=notify-reload needs it to distinguish reloads.
 func (s systemd) reloading() {
 	var now unix.Timespec

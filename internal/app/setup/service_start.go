@@ -15,9 +15,9 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/unitstatus"
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/sys/clock"
-	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -95,15 +95,18 @@ func (s *Service) IsWorking(ctx context.Context, cfg *config.Config, cl *config.
 	return notEnabled == nil && notActive == nil && askForFailure(ctx, cfg.Serve, cl.Name) == ""
 }
 
-// askForFailure returns why the service cannot back up a cluster, or "" if it names no reason or does not answer.
+// askForFailure returns why the service cannot back up a cluster, or "" if it reports no failure.
 func askForFailure(ctx context.Context, serve config.Serve, cluster string) string {
+	// Only the API has the cause. It is asked last, so that it knows of every failure that the status has.
+	status, _ := systemctl(ctx, "show", "--value", "--property=StatusText") // the API may still answer
 	for _, alert := range askForAlerts(ctx, serve) {
-		// A backup that no store takes has only the alert of the stores, which belongs to no cluster.
-		hasNoStore := alert.Name == daemon.Stores && alert.Severity == problem.Critical
-		hasFailed := alert.Cluster == cluster && alert.Name == string(daemon.Snapshot)+"_failed"
-		if hasNoStore || hasFailed {
+		if unitstatus.StopsBackups(alert, cluster) {
 			return alert.What
 		}
+	}
+
+	if unitstatus.HasFailure(status, cluster) {
+		return "it reports that its backup fails, and its log has the cause"
 	}
 	return ""
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"testing"
 
 	"github.com/requorum/requorum/internal/app/config"
@@ -11,7 +12,28 @@ import (
 	"github.com/requorum/requorum/internal/text/problem"
 )
 
+// showStatus makes systemctl a script that prints a status.
+func showStatus(t *testing.T, status string) {
+	dir := t.TempDir()
+	writeWithMode(t, filepath.Join(dir, "systemctl"), "#!/bin/sh\necho '"+status+"'\n", 0o700)
+	t.Setenv("PATH", dir)
+}
+
+func TestFailureOfServiceThatCannotBeAsked(t *testing.T) {
+	service := httptest.NewServer(http.NotFoundHandler())
+	defer service.Close()
+	serve := config.Serve{Listen: service.Listener.Addr().String()}
+
+	for status, ends := range map[string]bool{"": false, "backups fail: other": false, "backups fail: dcs": true} {
+		showStatus(t, status)
+		if got := askForFailure(t.Context(), serve, "dcs"); (got != "") != ends {
+			t.Errorf("with the status %q, the failure is %q", status, got)
+		}
+	}
+}
+
 func TestFailuresThatEndTheWait(t *testing.T) {
+	showStatus(t, "")
 	for name, c := range map[string]struct {
 		cluster, alert string
 		severity       problem.Severity

@@ -103,7 +103,8 @@ func startBackups(ctx context.Context, env *wiring.Env, name string, f initFlags
 	}
 
 	if usesService {
-		env.PrintNote("starting the service, and waiting for its backup; journalctl -fu requorum shows its log")
+		env.PrintNote("starting the service, and waiting up to %s for its backup; journalctl -fu requorum shows its log",
+			t.Cluster.Schedules.Deadline)
 		p.Result, p.failure = service.BackUp(ctx, t.Config, t.Cluster, repo)
 		p.isByService = p.ID != ""
 	}
