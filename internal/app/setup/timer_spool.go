@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"github.com/requorum/requorum/internal/app/config"
@@ -54,6 +55,12 @@ func OpenPrivateSpool(cfg *config.Config) (*PrivateSpool, error) {
 // Path returns the directory for this process and its children. It is valid until Close.
 func (s *PrivateSpool) Path() string {
 	return fmt.Sprintf("/proc/%d/fd/%d/spool", os.Getpid(), s.dir.Fd())
+}
+
+// KnownPaths returns what replaces Path in a message by the paths that a person knows: spool_dir for the directory,
+// and its present name for a file in it.
+func (s *PrivateSpool) KnownPaths() *strings.Replacer {
+	return strings.NewReplacer(s.Path()+"/", s.dir.Name()+"/spool/", s.Path(), filepath.Dir(s.dir.Name()))
 }
 
 // Close removes the spool if it is empty. Otherwise the next check sweeps it.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
@@ -27,6 +28,8 @@ type Attempt struct {
 	Notes []readiness.Finding // about the data, which the configuration shows
 	// NoMembers is why a restore by this process could not find the members, although it has a login. It can be nil.
 	NoMembers error
+	// KnownPaths replaces the paths in findings that only this process can use. It can be nil.
+	KnownPaths *strings.Replacer
 }
 
 // Readiness answers whether a restore would work if the cluster died now, and stores the answer beside the backups. It
@@ -61,6 +64,8 @@ func (t Target) Readiness(ctx context.Context, a Attempt) (*readiness.Result, er
 				What: string(t.Distribution) + " restores etcd itself"}}
 		}
 	}
+	a.replacePaths(r)
+
 	known := holdings.Of(repo.Stores(), backups, unlisted).Names(holdings.Known)
 	if ctx.Err() != nil || len(known) == 0 { // the place of a store that is not mounted stays empty
 		return r, context.Cause(ctx)
@@ -69,6 +74,18 @@ func (t Target) Readiness(ctx context.Context, a Attempt) (*readiness.Result, er
 		return r, fmt.Errorf("check and serve may show an earlier result: %w", err)
 	}
 	return r, nil
+}
+
+func (a Attempt) replacePaths(r *readiness.Result) {
+	if a.KnownPaths == nil {
+		return
+	}
+
+	for _, part := range r.Parts {
+		for i, f := range part.Findings {
+			part.Findings[i].What = a.KnownPaths.Replace(f.What)
+		}
+	}
 }
 
 // Glance returns the checks of readiness that need no login. It asks the cluster for its members.

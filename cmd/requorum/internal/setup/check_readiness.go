@@ -46,6 +46,7 @@ func runCheckReadiness(ctx context.Context, env *wiring.Env) error {
 	}
 	defer spool.Close()
 	defer env.DisconnectHosts() // which can have files in the spool
+	env.ShowKnownPaths(spool.KnownPaths())
 	env.Sweep(ctx, spool.Path())
 	cfg.SpoolDir = config.Path(spool.Path())
 

@@ -31,7 +31,8 @@ type Env struct {
 	// Unwritten takes the place of the configuration file, for a plan that writes nothing. It is usually nil.
 	Unwritten *config.Config
 
-	diskWarnings *sync.Map // the notices of stores and the warnings of misplaced paths that were given, as keys
+	diskWarnings *sync.Map         // the notices of stores and the warnings of misplaced paths that were given, as keys
+	knownPaths   *strings.Replacer // see ShowKnownPaths; usually nil
 
 	SSH        *ssh.Hosts // that members live on; nil until one is asked for
 	tunnels    *tunnels   // through members' machines

@@ -45,7 +45,7 @@ func (t *Target) ScheduledReadiness(ctx context.Context) *readiness.Result {
 
 func (t *Target) attemptReadiness(ctx context.Context, lacksLogin bool, noMembers error) *readiness.Result {
 	r, err := t.CheckTarget().Readiness(ctx, check.Attempt{
-		NoMembers:  noMembers,
+		NoMembers: noMembers, KnownPaths: t.knownPaths,
 		LacksLogin: lacksLogin, Host: Hostname(), Needs: t.Cluster.Needs(), Notes: noteUnnamedSigners(t.Cluster),
 		Restore: func(ctx context.Context) (restore.Options, error) {
 			o, err := t.restoreOptions(ctx, RestoreFlags{Yes: true})
