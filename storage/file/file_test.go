@@ -21,7 +21,7 @@ import (
 	"github.com/requorum/requorum/storage/storagetest"
 )
 
-func open(t *testing.T, dir string) *file.Store {
+func open(t testing.TB, dir string) *file.Store {
 	t.Helper()
 	s, err := file.New(file.Options{Dir: dir})
 	if err != nil {
