@@ -114,3 +114,34 @@ for point in /var/log/nfs $PWD/data/nfs; do
 	mount -t tmpfs none $point; requorum -c mounted.yaml backup
 done`).Exits(t, command.ExitOK)
 }
+
+// init marks a store on a share, so that nothing is written below its mount point. A copy of its backups at the same
+// path is accepted on a new machine.
+func TestInitMarksStoreOnShare(t *testing.T) {
+	t.Parallel()
+	besideShare(t, `grep 'main: .*mounted: true' requorum.yaml; test $(grep -c 'mounted: true' requorum.yaml) = 1
+cp requorum.yaml before; ends 0 init dcs --store mnt/far --store near; cmp before requorum.yaml
+umount mnt; ends 3 backup; has backup "is the disk mounted"; test -z "$(ls -A mnt)"
+ends 3 status --wait 0; has status "is the disk mounted"
+cp -a export/far mnt; mkdir new; cd new; ends 0 config recover dcs --store ../mnt/far; has config "on no separate disk"
+grep mnt/far requorum.yaml; if grep 'mounted: true' requorum.yaml; then false; fi`).Exits(t, command.ExitOK)
+}
+
+// A store that has become read-only gets one message, with the cause and the remedy.
+func TestReadOnlyStore(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `mkdir b; mount -t tmpfs none b; up one 2379; $init; mount -o remount,ro b
+if REQUORUM_DETAIL= requorum backup 2>said; then false; fi
+cat said; head -1 said | grep '^requorum: '; tr -s '\n ' ' ' <said`).
+		Exits(t, command.ExitOK, "read-only file system", "with the option rw", "first: make the read-only file system")
+}
+
+// The daily check names spool_dir, also in the result that it stores, although it uses another path to that volume.
+func TestDailyCheckNamesItsSpool(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `mkdir s; mount -t tmpfs none s; up one 2379; $init; mount -o remount,size=32m s
+if requorum check-readiness >daily 2>&1; then false; fi
+if requorum check --wait 0 >stored 2>&1; then false; fi
+cat daily stored; grep "spool_dir $PWD/s has" daily; grep "spool_dir $PWD/s has" stored
+if grep /proc/ daily stored; then false; fi`).Exits(t, command.ExitOK)
+}

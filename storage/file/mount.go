@@ -15,9 +15,6 @@ import (
 	"github.com/requorum/requorum/storage"
 )
 
-// systemDirs are where the system's own file systems can be mounted. /home, /opt and /srv may be a disk for backups.
-var systemDirs = []string{"/", "/run", "/tmp", "/usr", "/var", "/var/lib", "/var/log", "/var/tmp"}
-
 // noDiskError is [storage.ErrNoBucket] with its likely cause. It wraps nothing, because only the innermost error of a
 // repeated failure is printed.
 type noDiskError struct{}
@@ -85,7 +82,7 @@ func (s *Store) refuseSystemDisk() error {
 		return err
 	}
 
-	for _, system := range systemDirs {
+	for _, system := range mounts.SystemDirs() {
 		if disk.IsInside(path, system) && isSameDevice(path, system) {
 			return fmt.Errorf("%w: %s is on the system's own disk, and should be on another (mounted: true)", errNoDisk,
 				s.dir)

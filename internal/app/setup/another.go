@@ -56,7 +56,7 @@ func (d Draft) AddTo(file []byte, cfg *config.Config) ([]byte, error) {
 			for i := 1; name == "" || cfg.Stores[name] != nil || slices.Contains(names, name); i++ {
 				name = storeName(i)
 			}
-			edit.Append("stores", fmt.Sprintf("  %s: %s\n", name, storeText(url)))
+			edit.Append("stores", fmt.Sprintf("  %s: %s\n", name, d.storeText(url)))
 		}
 		names = append(names, name)
 	}

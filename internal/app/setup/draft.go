@@ -24,7 +24,8 @@ type Draft struct {
 	config.Flags
 	Host        string // the name of this machine
 	found       *Cluster
-	isForRepair bool // no service will use it
+	isForRepair bool     // no service will use it
+	mounted     []string // those of Stores that are on a separate disk
 
 	IsForCron  bool   // cron takes the backups, and no service
 	SigningKey string // the file, or ""
@@ -59,7 +60,7 @@ func (d Draft) Text() string {
 	}
 	line("clusters:\n%sstores:", d.clusterText(names))
 	for i, s := range d.Stores {
-		line("  %s: %s", storeName(i), storeText(s))
+		line("  %s: %s", storeName(i), d.storeText(s))
 	}
 	if d.found.localUser != "" {
 		line("ssh:\n%s", d.localUserText())
@@ -303,10 +304,14 @@ func storeName(i int) string {
 
 // storeText writes a store from its URL, which was checked before. The parameters of a bucket are the keys of its
 // configuration.
-func storeText(raw string) string {
+func (d Draft) storeText(raw string) string {
 	u, err := url.Parse(raw)
 	if err != nil || u.Scheme == "file" {
-		return "{file: " + inlineMap("path", absolute(u.Path)) + "}"
+		path := "path: " + setting.Scalar(absolute(u.Path))
+		if slices.Contains(d.mounted, raw) {
+			return "{file: {" + path + ", mounted: true}} # nothing is written while its disk is not mounted"
+		}
+		return "{file: {" + path + "}}"
 	}
 	all := []string{"bucket", u.Host, "prefix", strings.Trim(u.Path, "/")}
 	if u.Scheme == "azure" {

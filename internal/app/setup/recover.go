@@ -116,6 +116,7 @@ func (r Recovery) recoverText(ctx context.Context, m catalog.Manifest,
 		if r.UsesFoundSpool {
 			top["spool_dir"], top["allow_tmpfs_spool"] = string(r.Found.SpoolDir), r.Found.AllowTmpfsSpool
 		}
+		r.dropMountedOfCopy(ctx, top)
 		r.recoverIdentity(keys, files)
 		if m.Signed { // else an intruder could have chosen the endpoints that get the password
 			r.recoverPassword(keys, files)

@@ -81,3 +81,8 @@ func isUnlisted(point string) bool {
 	listed, err := IsPoint(point)
 	return err == nil && !listed
 }
+
+// SystemDirs returns the mount points of the system's own disks. /home, /opt and /srv may be a disk for backups.
+func SystemDirs() []string {
+	return []string{"/", "/run", "/tmp", "/usr", "/var", "/var/lib", "/var/log", "/var/tmp"}
+}

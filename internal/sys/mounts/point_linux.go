@@ -11,25 +11,36 @@ import (
 )
 
 // An entry is a mount in the table of the kernel.
-type entry struct{ id, point, fsType string }
+type entry struct {
+	id, point, fsType string
+
+	device string // the same for all mounts of a file system, and for all subvolumes of btrfs
+	isPart bool   // it shows only a directory of its file system, as a bind mount does
+}
 
 // readTable returns the mounts of this process. It looks into none of them.
 func readTable() ([]entry, error) {
 	text, err := os.ReadFile("/proc/self/mountinfo")
-	if err != nil {
-		return nil, err
-	}
+	return parseTable(string(text)), err
+}
 
+// parseTable reads the format of proc_pid_mountinfo(5).
+func parseTable(text string) []entry {
 	var table []entry
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(text) {
 		mount, source, _ := strings.Cut(line, " - ")
-		fsType, _, _ := strings.Cut(source, " ")
-		if fields := strings.Fields(mount); len(fields) > 4 {
-			table = append(table, entry{id: fields[0], point: unescape.Replace(fields[4]), fsType: fsType})
+		fields, ofSource := strings.Fields(mount), strings.Fields(source)
+		if len(fields) < 5 || len(ofSource) == 0 {
+			continue
 		}
+
+		root, options := fields[3], strings.Split(ofSource[len(ofSource)-1], ",")
+		isWhole := root == "/" || slices.Contains(options, "subvol="+root)
+		table = append(table, entry{id: fields[0], point: unescape.Replace(fields[4]), fsType: ofSource[0],
+			device: fields[2], isPart: !isWhole})
 	}
-	return table, nil
+	return table
 }
 
 // IsPoint reports whether something is mounted at path.

@@ -38,3 +38,6 @@ func Containing(string) []string { return nil }
 
 // HasFUSE reports false, because only Linux lists its mounts here.
 func HasFUSE() bool { return false }
+
+// IsOnSeparateDisk reports false, because only Linux lists its mounts here.
+func IsOnSeparateDisk(string) bool { return false }

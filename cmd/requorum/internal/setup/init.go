@@ -136,6 +136,9 @@ func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) err
 	if err := tryStores(ctx, f.Stores); err != nil {
 		return err
 	}
+	if err := d.FindMountedStores(ctx); err != nil {
+		return err
+	}
 
 	if err := savePassword(env.App, &d, "requorum.password"); err != nil {
 		return err

@@ -54,6 +54,10 @@ func initAnother(ctx context.Context, env *wiring.Env, cfg *config.Config, name 
 
 	d := found.Draft(f.ConfigFlags(name), wiring.Hostname())
 	d.IsForCron = f.cron
+	if err := d.FindMountedStores(ctx); err != nil {
+		return err
+	}
+
 	if sharesKeys {
 		d.ShareKeys(first)
 	} else if err := provideKeys(env.App, &d, f); err != nil {
