@@ -82,10 +82,12 @@ blocked() { grep -l request_wait_answer /proc/$service/task/*/wchan | wc -l; }
 for i in $(seq 600); do grep -q listen served && break; sleep .1; done; backs_up_to export/far
 echo hang >faults
 for i in $(seq 600); do grep -q "$silent" served && break; kill -USR1 $service; sleep 1; done
-first=$(blocked); test $first -gt 0
+first=$(blocked); echo "blocked at first: $first"; test $first -gt 0
 for round in 1 2 3; do kill -HUP $service; sleep 1; backs_up_to near; done
-test $(blocked) -le $first
-rm faults; backs_up_to export/far; test $(blocked) = 0`).Exits(t, command.ExitOK)
+later=$(blocked); echo "blocked later: $later"; test $later -le $first
+rm faults; backs_up_to export/far
+for i in $(seq 600); do test $(blocked) = 0 && exit; sleep .1; done # a request that gets its answer waits there too
+echo "still blocked: $(blocked)"; false`).Exits(t, command.ExitOK)
 }
 
 // A sync that takes longer than the wait for a silent store is waited for, because the mount answers.
