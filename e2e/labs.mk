@@ -42,7 +42,7 @@ LABS      := $(if $(SEEDS),6,3)
 WITH      :=
 SHRINK    := yes
 # The default seeds of stories: 300 random ones, and the fixed ones.
-STORIES   := 1-260,20000-20039,30000-30013
+STORIES   := 1-260,20000-20039,30000-30015
 
 # The tier of a lab. `.ci/run` plays the labs of Docker and Kubernetes, and two installations, with TIER=ci.
 TIER      := nightly

@@ -86,7 +86,7 @@ func (sf *sourceFinder) chooseStored(ctx context.Context, g *groundwork, store s
 		return nil, err
 	}
 	if writers, ok := errors.AsType[*state.WritersError](err); ok { // other stored states would be offered blindly
-		g.facts.Stores.Writers, g.facts.Stores.OwnRevision = &writers.Refusal, writers.Fork.Reached
+		g.facts.Stores.Writers, g.facts.Stores.OwnRevision = &writers.Refusal, writers.Reached
 		g.facts.Stores.Latest = sf.gatherer.describeStored(g.history, src)
 		return src, nil
 	}

@@ -95,6 +95,35 @@ var fixedStories = map[int]fixedStory{
 		s.run("backup", "dcs")
 		s.loseBesideClone()
 	}},
+	30014: {name: "a successor meets the backup of a clone", members: 1, needsRoot: true, do: func(s *site) {
+		s.run("backup", "dcs")
+		want := s.current().last().state
+		s.backUpClone()
+		s.restoreOnSuccessor(1, want)
+	}},
+	30015: {name: "a successor follows a renamed machine", members: 1, needsRoot: true, do: func(s *site) {
+		s.hostname = "renamed"
+		s.write(2)
+		s.run("backup", "dcs")
+		if s.run("check", "dcs", "--wait", "0").Code != 0 {
+			s.violate(4, "check is not OK after a rename", "")
+		}
+		s.restoreOnSuccessor(0, s.current().last().state)
+	}},
+}
+
+// restoreOnSuccessor replaces the machine by one with a new name, and takes the offer with an index.
+func (s *site) restoreOnSuccessor(offer int, want state) {
+	s.lose(s.Members...)
+	s.hostname = "successor"
+
+	offers := s.run("repair", "dcs", "--yes").offers()
+	if len(offers) != 2 {
+		s.violate(4, "a restore does not ask which of two machines had this cluster", "")
+		return
+	}
+	s.run(offers[offer].Args...)
+	s.checkServes(want)
 }
 
 // giveUpMissedWrites follows the writes that a restore did not see, through the retention to their acknowledgement.

@@ -32,9 +32,13 @@ type Continuity struct {
 	// Fork is the evidence of a second writer, if the comparison has met one.
 	Fork *changes.Fork
 
-	verdict verdict
-	seen    catalog.Seen
+	verdict      verdict
+	seen         catalog.Seen
+	isHandedOver bool // the cluster went back, and a [Handover] precedes Backup
 }
+
+// mayBeOfOther reports whether Backup can be another cluster's, so that a restore must ask.
+func (h Continuity) mayBeOfOther() bool { return h.Fork != nil || h.isHandedOver }
 
 // Advice returns the two commands between which a person must choose if the cluster with this name went back.
 func (h Continuity) Advice(call advice.Call, name string) string {
@@ -45,7 +49,7 @@ func (h Continuity) Advice(call advice.Call, name string) string {
 func (h Continuity) OfferRestore(name string) advice.Choice {
 	restore := advice.Run("restore", name).Keeping("the stored data")
 	replace := advice.Flag{Name: "--replace-healthy", Value: name}
-	if h.Fork != nil { // Backup can be the other cluster's, so the restore must ask
+	if h.mayBeOfOther() {
 		return restore.With(replace).Losing("writes that were not stored, and what only the running cluster has")
 	}
 
@@ -56,7 +60,7 @@ func (h Continuity) OfferRestore(name string) advice.Choice {
 // OfferAccept returns the choice to confirm that the cluster with this name went back on purpose.
 func (h Continuity) OfferAccept(name string) advice.Choice {
 	accept := advice.Run("lines accept", name, h.Line.Line).Keeping("what runs now")
-	if h.Backup.ID == "" || h.Fork != nil {
+	if h.Backup.ID == "" || h.mayBeOfOther() {
 		return accept.Losing("what only the backups have")
 	}
 	return accept.Losing("what only backup " + changes.RefUpTo(h.Backup, h.Reached) + " has")
@@ -156,7 +160,8 @@ func (c comparison) compareWithLatest(ctx context.Context, latest catalog.Snapsh
 	if h.New {
 		h.Line.Empty = BeganEmpty(f.member) || f.hasCaptured()
 	}
-	h.WentBack = f.describeWentBack(v, h.Line)
+	h.WentBack = f.describeWentBack(v, h.Line) + f.describeOriginal(thisMachine())
+	h.isHandedOver = fork == nil && c.followsHandover(ctx, f.backup)
 
 	return h
 }

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/sys/loopback"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -21,6 +24,19 @@ func (f historyFacts) describeWentBack(v verdict, line catalog.Line) string {
 	}
 
 	return text
+}
+
+// describeOriginal returns the end of [Continuity.WentBack] if the machine with the name here may be a clone, or "".
+// A clone lacks the later writes of its original, as an old copy of a disk does.
+func (f historyFacts) describeOriginal(here string) string {
+	original := safetext.Line(f.manifest.Host)
+	hasMemberOfOther := isOfLocalMember(f.manifest) && original != here && loopback.URL(f.member.Endpoint) &&
+		f.manifest.Member.ID == cluster.HexID(f.member.MemberID)
+	if !hasMemberOfOther || f.member.Revision <= 1 {
+		return ""
+	}
+	return fmt.Sprintf("; that backup is from the machine %s: if %s is its clone, only give the clone its own store",
+		original, here)
 }
 
 // describeLack returns what shows that the cluster went back.

@@ -29,6 +29,16 @@ type sighting struct {
 	hash            uint32
 }
 
+func (s sighting) hasStateOf(other sighting) bool {
+	return s.Revision == other.Revision && s.hash == other.hash
+}
+
+// thisMachine returns the name of this machine as a sighting has it, or "", which stands for any other machine.
+func thisMachine() string {
+	name, _ := os.Hostname()
+	return safetext.Line(name)
+}
+
 // FindClone returns the fork that the backups with the cluster id of a line show, or nil. What cannot be read is no
 // evidence.
 func (h History) FindClone(ctx context.Context, line string) *changes.Fork {
@@ -37,8 +47,7 @@ func (h History) FindClone(ctx context.Context, line string) *changes.Fork {
 		return nil
 	}
 
-	here, _ := os.Hostname() // without it, the search is that of any other machine
-	here = safetext.Line(here)
+	here := thisMachine()
 	fork := judgeSightings(h.readSightings(ctx, h.Lines[i].ClusterID, here), here, h.Lines)
 	if fork == nil {
 		return nil
@@ -178,31 +187,26 @@ func judgeSightings(all []sighting, here string, lines []catalog.Line) *changes.
 // this one.
 func judgePair(pair []sighting, isHere bool, lines []catalog.Line) *changes.Fork {
 	var own, other []sighting
-	hasReturned, hasContinuedOther := false, false
+	hasReturned := false
 	for _, s := range pair {
 		if s.machine != pair[0].machine {
 			other = append(other, s)
 			continue
 		}
 
-		if len(other) > 0 {
-			before, theirs := own[len(own)-1], other[len(other)-1]
-			hasReturned = true
-			hasContinuedOther = hasContinuedOther || (theirs.Line == s.Line && theirs.Revision > before.Revision)
-		}
-		own = append(own, s)
+		own, hasReturned = append(own, s), len(other) > 0
 	}
 
 	last, theirs := own[len(own)-1], other[len(other)-1]
-	isSameState := last.Revision == theirs.Revision && last.hash == theirs.hash
 	hasBreak := last.Line != theirs.Line
 	isOtherLatest := pair[len(pair)-1].machine == theirs.machine
 
-	// If this machine has had the other one's writes, both reach one cluster through a proxy. A member may also have
-	// moved, unless its first machine has seen it again, or is the one that asks.
+	// The member may have moved, unless its first machine has seen it again, or is the one that asks. Before a restore,
+	// [History.FindHandover] has that case.
 	isTwoSided := hasBreak && (hasReturned || isHere)
 	isOneSided := !hasBreak && isHere && isOtherLatest
-	if isSameState || hasContinuedOther || (!isTwoSided && !isOneSided) {
+	isOneCluster := last.hasStateOf(theirs) || hasContinued(pair, last.machine, theirs.machine)
+	if isOneCluster || (!isTwoSided && !isOneSided) {
 		return nil
 	}
 
@@ -218,6 +222,24 @@ func judgePair(pair []sighting, isHere bool, lines []catalog.Line) *changes.Fork
 		fork.Reached = min(best.Revision, theirs.Revision)
 	}
 	return fork
+}
+
+// hasContinued reports whether the machine first has seen a member again, with the writes that the machine second has
+// backed up in between. Then both reach one cluster through a proxy.
+func hasContinued(ofMember []sighting, first, second string) bool {
+	var before, theirs *sighting
+	for _, s := range ofMember {
+		switch {
+		case s.machine == second && before != nil:
+			theirs = &s
+		case s.machine != first:
+		case theirs != nil && theirs.Line == s.Line && theirs.Revision > before.Revision:
+			return true
+		default:
+			before = &s
+		}
+	}
+	return false
 }
 
 // findFullest returns the last sighting of one machine from before its cluster went back, unless a person has accepted

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -108,5 +109,20 @@ func TestFindCloneFollowsRestores(t *testing.T) {
 	}
 	if len(fork.Sides) != 2 || fork.Sides[0].Backup.ID != "after" || fork.Sides[1].Backup.ID != "cloned" {
 		t.Errorf("want the newest backup of each machine, got %+v", fork.Sides)
+	}
+}
+
+// The person at a clone must not be led to restore it, or to make its history the current one.
+func TestCloneIsToldOfItsOriginal(t *testing.T) {
+	const endpoint = "http://127.0.0.1:2379"
+	f := historyFacts{member: cluster.MemberStatus{Endpoint: endpoint, MemberID: 1, Revision: 18},
+		manifest: catalog.Manifest{Source: catalog.SourceLive, Host: "prod",
+			Member: &catalog.Origin{ID: cluster.HexID(1), Endpoint: endpoint}}}
+
+	if !strings.Contains(f.describeOriginal("staging"), "prod") {
+		t.Error("the clone does not name its original")
+	}
+	if text := f.describeOriginal("prod"); text != "" {
+		t.Errorf("the original itself: %s", text)
 	}
 }

@@ -49,6 +49,13 @@ func (c comparison) findForkOfChanges(ctx context.Context, f historyFacts, v ver
 	return nil
 }
 
+// followsHandover reports whether a [Handover] precedes a backup, or may do so.
+func (c comparison) followsHandover(ctx context.Context, b catalog.Snapshot) bool {
+	ctx, cancel := context.WithTimeout(ctx, forkPatience)
+	defer cancel()
+	return c.FindHandover(ctx, b) != nil || ctx.Err() != nil
+}
+
 // isSideOf reports whether the cluster can be one of the two in a fork. It asks the members again, because the fork was
 // found after their last answer.
 func (c comparison) isSideOf(ctx context.Context, fork *changes.Fork) bool {

@@ -53,9 +53,12 @@ func ParseRef(text string, now time.Time) (Ref, error) {
 
 // namesHistoryOf reports whether the point that was found for r can be of only one history.
 func (r Ref) namesHistoryOf(p Point) bool {
-	isInNamedBackup := r.Name != "" && strings.HasPrefix(p.ID, r.Name) && p.Chain == nil
+	isInNamedBackup := r.namesBackupOf(p) && p.Chain == nil
 	return isInNamedBackup || r.Branch != ""
 }
+
+// namesBackupOf reports whether the reference has the id of the backup on which a point builds.
+func (r Ref) namesBackupOf(p Point) bool { return r.Name != "" && strings.HasPrefix(p.ID, r.Name) }
 
 // String returns the form that [catalog.Find] reads.
 func (r Ref) String() string {

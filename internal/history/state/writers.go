@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/requorum/requorum/agents"
@@ -20,7 +19,7 @@ import (
 // A WritersError means that a state can be of either of two writers. It unwraps to a refusal that offers each history.
 type WritersError struct {
 	Refusal agents.Refusal
-	Fork    *changes.Fork
+	Reached int64 // a revision that this cluster has had, whichever of the two it is
 }
 
 func (e *WritersError) Error() string   { return e.Refusal.Error() }
@@ -63,7 +62,10 @@ func (f *Finder) refuseTwoWriters(ctx context.Context, r Request, ref Ref, p Poi
 		return nil
 	}
 	fork := f.findForkAround(ctx, p.Backup, p.Line)
-	if fork == nil || p.Revision <= fork.Shared {
+	if fork == nil {
+		return f.refuseHandover(ctx, ref, p)
+	}
+	if p.Revision <= fork.Shared {
 		return nil
 	}
 
@@ -93,8 +95,7 @@ func (f *Finder) refuseTwoWriters(ctx context.Context, r Request, ref Ref, p Poi
 
 // refuseTwoMachines is [Finder.refuseTwoWriters] for a fork of backups, each of which is of one history.
 func refuseTwoMachines(fork *changes.Fork, ref Ref, p Point) error {
-	namesBackup := ref.Name != "" && strings.HasPrefix(p.ID, ref.Name)
-	if namesBackup {
+	if ref.namesBackupOf(p) {
 		return nil
 	}
 
@@ -106,21 +107,16 @@ func refuseTwoMachines(fork *changes.Fork, ref Ref, p Point) error {
 		}
 
 		revision := min(s.Revision, cmp.Or(ref.Revision, s.Revision))
-		at := changes.RefAt(s.Backup.ID, revision)
-		if revision == s.Backup.Revision {
-			at = s.Backup.ID
-		}
 
-		choices = append(choices, advice.Repeat(advice.At(at)).OnlyIf(machine+hasBackedUp).
-			Keeping(fmt.Sprintf("what %s has stored, up to revision %d", machine, revision)).
-			Losing(advice.WritesAfter(revision)+onlyOtherHistory))
+		choices = append(choices, offerMachine(machine, s.Backup, catalog.Moment{Revision: revision}).
+			OnlyIf(machine+hasBackedUp).Losing(advice.WritesAfter(revision)+onlyOtherHistory))
 	}
 	return newWritersError(fork, choices)
 }
 
 func newWritersError(fork *changes.Fork, choices []advice.Choice) error {
 	refusal := agents.Refusal{What: fork.String(), Risk: "this cluster gets the keys of the other one, and loses its own"}
-	return &WritersError{Refusal: refusal.Offering(choices...), Fork: fork}
+	return &WritersError{Refusal: refusal.Offering(choices...), Reached: fork.Reached}
 }
 
 // These follow the name of a machine in the condition of a choice.
