@@ -47,7 +47,7 @@ func (w *World) hidesFork() bool {
 }
 
 func losesNothing(c diagnosis.Cause) bool {
-	return c.Remedy != nil && c.Remedy.Loses == diagnosis.NoLoss
+	return c.Remedy != nil && (c.Remedy.Loses == diagnosis.NoLoss || c.Remedy.Loses == diagnosis.NoLossOfDisks)
 }
 
 // checkLoss checks invariant 1 after a remedy.
@@ -59,6 +59,9 @@ func (p *Play) checkLoss(before *World, c diagnosis.Cause) {
 	// the comparison after the start finds the writes of the backup.
 	if c.Remedy.Action == diagnosis.StartMembers && before.hidesFork() {
 		excused = slices.Concat(excused, w.backup().writes())
+		if before.leader() == nil && c.Remedy.Loses == diagnosis.NoLoss {
+			p.violate(1, "nothing is said to be lost, although the disks lack writes of the backup")
+		}
 	}
 	if lost := without(before.givenUpIn(w), excused); len(lost) > 0 && !p.isAsked {
 		p.violate(1, "the writes %v are given up without a question", lost)

@@ -94,7 +94,7 @@ func (c *cluster) describeLossOfStart() string {
 		others = append(others, "the stores")
 	}
 	if len(others) == 0 {
-		return NoLoss
+		return NoLossOfDisks
 	}
 	return "any later writes that only " + strings.Join(others, " or ") + " may have, which could not be compared"
 }

@@ -45,6 +45,10 @@ const (
 // NoLoss is [Remedy].Loses of a start that is proven to keep every write.
 const NoLoss = "nothing"
 
+// NoLossOfDisks is [Remedy].Loses of a start that brings the quorum back with every write on the disks. Until they
+// serve, these are compared with the stores only by their revisions, which a reverted disk can have reached again.
+const NoLossOfDisks = "nothing that the disks have"
+
 // A Remedy is what repair does about a cause. Decisions read its fields. [Remedy.Command] and [Remedy.Choice] make the
 // command line and the text from them, so that these two cannot disagree.
 type Remedy struct {
