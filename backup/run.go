@@ -32,6 +32,7 @@ type backupRun struct {
 	warnings []string
 	stored   []string // the warnings without the options of this call, for the manifest
 	alerts   []string
+	portable []string // the alerts without the options of this call
 }
 
 func newBackupRun(o TakeOptions, kind string) *backupRun {
@@ -52,7 +53,7 @@ func (r *backupRun) finish(ctx context.Context, work func() (Result, error)) (Re
 		return Result{}, err
 	}
 	result.Seconds, result.Run = r.seconds, r.id
-	result.Warnings, result.Alerts = r.warnings, r.alerts
+	result.Warnings, result.Alerts, result.PortableAlerts = r.warnings, r.alerts, r.portable
 	return result, err
 }
 
@@ -98,6 +99,7 @@ func (r *backupRun) alert(ctx context.Context, sentence advice.Sentence) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.alerts = append(r.alerts, text)
+	r.portable = append(r.portable, sentence(nil))
 	r.warnings = append(r.warnings, text)
 	r.stored = append(r.stored, sentence(nil))
 }

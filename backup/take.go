@@ -91,6 +91,9 @@ type Result struct {
 	Warnings []string           `json:"warnings,omitempty"`
 	Alerts   []string           `json:"alerts,omitempty"` // the warnings that need a person soon
 	Run      string             `json:"run"`
+
+	// PortableAlerts are Alerts, in their order, for other machines. Their commands lack the options of this call.
+	PortableAlerts []string `json:"-"`
 }
 
 // Take takes a backup of one member. It returns after the backup was checked, stored, confirmed by its store, and

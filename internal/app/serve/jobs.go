@@ -87,7 +87,7 @@ func (c clusterWork) snapshot(ctx context.Context, log *slog.Logger, run string)
 	result, err := c.Take(cache.Allow(ctx), log, run)
 	return daemon.Report{Backup: result.ID, Time: result.Time, Bytes: result.Data.Bytes,
 		StoredBytes: result.Data.StoredBytes, Keys: result.Keys,
-		Seconds: result.Seconds, Alerts: result.Alerts}, err
+		Seconds: result.Seconds, Alerts: result.Alerts, PortableAlerts: result.PortableAlerts}, err
 }
 
 // expire applies the retention.

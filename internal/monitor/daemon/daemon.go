@@ -37,6 +37,8 @@ type Report struct {
 	Seconds     map[string]float64
 	Alerts      []string
 	News        string // message to people about a successful run; "" for routine runs
+
+	PortableAlerts []string // nil if Alerts mention no command
 }
 
 // Job is one kind of work of a cluster.

@@ -459,6 +459,29 @@ func TestSuspiciousBackupsStayReported(t *testing.T) {
 	})
 }
 
+// Other replicas read the record, and have other configuration files.
+func TestRecordOfDoubtsLacksTheOptionsOfTheCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const own, portable = "see requorum -c own.yaml check dcs", "see requorum check dcs"
+		repo := memoryRepository(t, "dcs")
+		work := recorded(repo, "backup", func(context.Context) (Report, error) {
+			return Report{Backup: "b1", Alerts: []string{own}, PortableAlerts: []string{portable}}, nil
+		})
+		s, _, stop := serve(t, Options{}, Cluster{Name: "dcs", Repository: repo,
+			Jobs: map[Kind]Job{Snapshot: {Schedule: every(t, "0 * * * *"), Record: "backup", Work: work}}})
+		defer stop()
+		time.Sleep(10 * time.Minute) // the service reads its record again
+
+		records, err := repo.Doubts(t.Context(), time.Time{})
+		if err != nil || len(records) != 1 || !strings.Contains(string(records[0].Detail), portable) {
+			t.Errorf("the records are %+v, %v", records, err)
+		}
+		if alerts := s.problems.list("dcs"); len(alerts) != 1 || alerts[0].What != "backup b1: "+own {
+			t.Errorf("the alerts are %+v", alerts)
+		}
+	})
+}
+
 // The report of a suspicious backup advises a restore, so it ends with that restore.
 func TestRestoreEndsSuspicion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -26,13 +27,14 @@ const doubtSource = "doubts"
 type doubt struct {
 	backup string      // the first backup that has it
 	record catalog.Run // of the last backup that has it; the next leader, or this one after a restart, reads it
+	text   string      // with the options of this call; "" if only the record is known
 }
 
 // recordDoubts records what is suspicious about a backup, and returns the record.
 func (s *Service) recordDoubts(ctx context.Context, log *slog.Logger, c Cluster, r Result) catalog.Run {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), smallTimeout)
 	defer cancel()
-	detail, err := json.Marshal(r.Alerts)
+	detail, err := json.Marshal(r.PortableAlerts)
 	record := catalog.Run{ID: catalog.NewID(catalog.KindRun), Kind: catalog.DoubtRecords, Outcome: "ok",
 		Cluster: c.Name, Host: s.o.Host, Version: s.o.Version, Started: r.Ended.UTC(),
 		Ended: r.Ended.UTC(), Snapshot: r.Backup, Detail: detail}
@@ -79,7 +81,7 @@ func (u *unit) recall(ctx context.Context, c Cluster, term int) bool {
 			if d, known := found[text]; known {
 				first = d.backup
 			}
-			found[text] = doubt{first, r}
+			found[text] = doubt{backup: first, record: r}
 		}
 	}
 	u.duringTerm(term, func() { u.suspect(now, found, settled) })
@@ -111,7 +113,7 @@ func (u *unit) suspect(now time.Time, found map[string]doubt, settled []string) 
 		maps.DeleteFunc(s.doubts, func(_ string, d doubt) bool { return slices.Contains(settled, d.record.ID) })
 		for text, d := range found {
 			if first, known := s.doubts[text]; known {
-				d.backup = first.backup
+				d.backup, d.text = first.backup, cmp.Or(d.text, first.text)
 			}
 			s.doubts[text] = d
 		}
@@ -127,7 +129,7 @@ func suspicious(cluster string, doubts map[string]doubt) []problem.Problem {
 	}
 	var texts, backups []string
 	for text, d := range doubts {
-		texts = append(texts, fmt.Sprintf("backup %s: %s", d.backup, text))
+		texts = append(texts, fmt.Sprintf("backup %s: %s", d.backup, cmp.Or(d.text, text)))
 		backups = append(backups, d.backup)
 	}
 	slices.Sort(texts)

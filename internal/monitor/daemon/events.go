@@ -92,7 +92,10 @@ type Result struct {
 	News   string   // message to people about a successful run, or ""
 	Alerts []string // what a person should check though the run succeeded: a shrunken backup, a foreign line
 
-	doubts catalog.Run // the record of Alerts
+	// PortableAlerts are Alerts, in their order, without the options of this call. Other replicas read them.
+	PortableAlerts []string
+
+	doubts catalog.Run // the record of PortableAlerts
 }
 
 // Role is what a replica is to a cluster.

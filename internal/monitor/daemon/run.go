@@ -154,7 +154,11 @@ func (s *Service) execute(ctx context.Context, c Cluster, run Run, work Work) Re
 	report, err := work(ctx, log, id)
 	r := Result{Ended: s.o.Now(), Outcome: OK, Err: err, RunID: id, Backup: report.Backup, Time: report.Time,
 		Bytes: report.Bytes, StoredBytes: report.StoredBytes,
-		Keys: report.Keys, Seconds: report.Seconds, Alerts: report.Alerts, News: report.News}
+		Keys: report.Keys, Seconds: report.Seconds, Alerts: report.Alerts, PortableAlerts: report.PortableAlerts,
+		News: report.News}
+	if r.PortableAlerts == nil {
+		r.PortableAlerts = r.Alerts
+	}
 	switch cause := context.Cause(ctx); {
 	case err == nil:
 	case ctx.Err() == nil || report.Backup != "": // the backup exists, although the context has ended

@@ -48,8 +48,8 @@ func (u *unit) judge(run Run, r Result) {
 	}
 	if run.Kind == Snapshot && (r.Outcome == OK || r.Outcome == Partly) {
 		found := map[string]doubt{}
-		for _, text := range r.Alerts {
-			found[text] = doubt{r.Backup, r.doubts}
+		for i, portable := range r.PortableAlerts {
+			found[portable] = doubt{backup: r.Backup, record: r.doubts, text: r.Alerts[i]}
 		}
 		u.suspect(r.Ended, found, nil)
 	}
