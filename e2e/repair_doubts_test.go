@@ -20,24 +20,32 @@ import (
 // The backup of the restore lands below the mount point, where it looks like the return of the store.
 func TestStoreStaysUnmounted(t *testing.T) {
 	need.Tier(t, need.Nightly)
-	for _, returns := range []bool{true, false} {
-		t.Run(fmt.Sprint("returns=", returns), func(t *testing.T) {
+	for name, c := range map[string]struct {
+		from    string
+		returns bool
+	}{
+		"a disk and the store returns": {"survivor:etcd1", true},
+		"a disk and a new store":       {"survivor:etcd1", false},
+		"a file and a new store":       {"file:copy.db", false},
+	} {
+		t.Run(name, func(t *testing.T) {
 			s := newSingleSite(t)
 			s.put(1, 5)
 			s.backup()
+			s.run("export", "dcs", "-f", "copy.db").Exits(t, command.ExitOK)
 			s.Stop(t)
 			tool(t, "mv", s.storeDir(), s.storeDir()+".unmounted")
 			if err := os.Mkdir(s.storeDir(), 0o700); err != nil {
 				t.Fatal(err)
 			}
-			s.restore("--from", "survivor:etcd1")
+			s.restore("--from", c.from, "--target-version", etcdtest.Latest)
 			s.backup()
 
 			const doubt = "may still not be mounted"
-			s.run("repair", "--yes").Exits(t, command.ExitPartly, doubt)
+			s.run("repair", "--yes").Exits(t, command.ExitPartly, doubt, "runs acknowledge dcs writes@")
 			warned := s.run("check", "dcs", "--wait", "0").Exits(t, checkWarning, doubt)
 
-			if returns {
+			if c.returns {
 				moveOver(t, s.storeDir(), s.storeDir()+".unmounted")
 				s.backup()
 			} else {

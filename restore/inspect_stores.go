@@ -25,8 +25,8 @@ func (ar *archive) holdings(history *storedHistory) holdings.Stores {
 }
 
 // checkStores warns of stores that are empty or behind. It also returns the reasons why a newer backup may
-// exist: something hides backups; a record names one, and a store does not answer; or a store is empty, which may not
-// be mounted, and the newest backup elsewhere is older than usual.
+// exist: something hides backups; a record names one, and a store does not answer; or a directory is empty, which may
+// not be mounted, and the newest backup elsewhere is older than usual.
 func (ar *archive) checkStores(history *storedHistory) (checks []Check, doubts []string) {
 	catalog.Mark(history.snaps, history.lines)
 	states := ar.holdings(history)
@@ -58,7 +58,7 @@ func (ar *archive) checkStores(history *storedHistory) (checks []Check, doubts [
 			warn("store %s is empty (is it mounted, with the right path or bucket?)", s.Name)
 			if missing != "" {
 				doubts = append(doubts, fmt.Sprintf("store %s is empty, and %s is in no other", s.Name, missing))
-			} else if history.isOverdue(best.Newest.Time, ar.Now()) {
+			} else if s.State == holdings.Empty && history.isOverdue(best.Newest.Time, ar.Now()) {
 				doubts = append(doubts, fmt.Sprintf("store %s is empty", s.Name))
 			}
 		case isNewer(best.Newest, s.Newest):

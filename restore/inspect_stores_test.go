@@ -9,6 +9,7 @@ import (
 
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -18,6 +19,40 @@ import (
 type twoStores struct{ Repository }
 
 func (twoStores) Stores() []string { return []string{"main", "offsite"} }
+
+// withBucket is [twoStores] where main is no directory.
+type withBucket struct{ twoStores }
+
+func (withBucket) Changes() *changes.Archive { return &changes.Archive{Buckets: []string{"main"}} }
+
+// A bucket cannot be unmounted, so only the record of a newer backup makes an empty one a question.
+func TestNewBucketIsNoQuestion(t *testing.T) {
+	now := time.Date(2026, 11, 22, 5, 55, 0, 0, time.UTC)
+	r := newRestoration(&Options{Repository: withBucket{}, Progress: progress.Discard{},
+		Now: func() time.Time { return now }})
+	known := storedHistory{snaps: []catalog.Snapshot{{ID: "b1", Time: now.Add(-time.Hour), Stores: []string{"offsite"}}}}
+
+	checks, doubts := r.archive.checkStores(&known)
+	if len(checks) != 1 || len(doubts) > 0 {
+		t.Errorf("want only a warning, got %v and the doubts %q", checks, doubts)
+	}
+
+	known.runs = []catalog.Run{{Kind: backupRun, Started: now, Snapshot: "b2"}}
+	if _, doubts = r.archive.checkStores(&known); len(doubts) != 1 {
+		t.Errorf("with a newer backup that is in no store, the doubts are %q", doubts)
+	}
+}
+
+// The source does not matter for the doubt about an empty directory.
+func TestEmptyDirectoryIsRecorded(t *testing.T) {
+	r := newRestoration(&Options{Repository: twoStores{}, Progress: progress.Discard{}})
+	for _, source := range []Source{{Kind: "file"}, {Kind: "survivor"}} {
+		sight := r.archive.describeSight(&storedHistory{}, &Plan{Source: source})
+		if sight == nil || len(sight.Empty) != 2 {
+			t.Errorf("a restore from a %s records %+v", source.Kind, sight)
+		}
+	}
+}
 
 // Stores that are empty or behind are mentioned. It is a question only if there may be a newer backup.
 func TestStoreChecks(t *testing.T) {

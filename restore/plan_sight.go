@@ -5,7 +5,6 @@ import (
 
 	"github.com/requorum/requorum/internal/history/holdings"
 	"github.com/requorum/requorum/internal/history/missed"
-	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -30,8 +29,8 @@ func (ar *archive) describeSight(history *storedHistory, plan *Plan) *catalog.Si
 		sight.Reached[line] = end.Revision
 	}
 
-	// The person who brings a file, or starts without data, expects no backups in the stores.
-	if plan.Source.Kind == "survivor" || plan.Source.Kind == state.KindStore {
+	// The person who starts without data has given up all that a store can have.
+	if plan.Source.Kind != FromEmpty {
 		sight.Empty = stores.MayBeUnmounted()
 	}
 	if plan.LastServed.Kind == MomentServing {

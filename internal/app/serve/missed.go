@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 const (
@@ -55,12 +56,15 @@ func (e lineEnds) hasOtherThan(line string) bool {
 }
 
 // A missedWatch finds stored writes that a restore did not see, by the rules of check. It searches beside the
-// observations: when the cluster begins a line, when the routine listing shows other lines, and while writes are open.
+// observations: when the cluster begins a line, when the routine listing shows other lines, and while writes are open
+// or a directory that was empty at a restore may not be mounted.
 type missedWatch struct {
 	facts  diagnosis.Facts
 	listed func() *lineEnds // nil before the first listing
 	search func(ctx context.Context, earlier []missed.Writes) ([]missed.Writes, error)
 	pause  time.Duration
+
+	findEmpty func(context.Context) ([]missed.EmptyStore, error)
 
 	line      string // with ends, what the last search began with
 	ends      lineEnds
@@ -69,6 +73,7 @@ type missedWatch struct {
 
 	mu        sync.Mutex
 	open      []missed.Writes
+	empty     []missed.EmptyStore
 	hasResult bool // a search has set open
 }
 
@@ -79,20 +84,28 @@ func (c clusterWork) newMissedWatch() *missedWatch {
 			ctx, cancel := context.WithTimeout(cache.AllowListings(ctx, time.Now()), compareAgainInterval)
 			defer cancel()
 			return c.Check.SettleMissed(ctx, c.Repository, earlier)
+		},
+		findEmpty: func(ctx context.Context) ([]missed.EmptyStore, error) {
+			ctx, cancel := context.WithTimeout(ctx, time.Minute)
+			defer cancel()
+
+			lines, err := c.Repository.Lines(cache.AllowListings(ctx, time.Now().Add(-time.Minute)))
+			return missed.FindEmpty(ctx, c.Repository, lines), err
 		}}
 }
 
-// update returns the open problems. line is that of the running cluster, or "". A search outlasts ctx, until stop is
+// update returns the open problems. line is that of the running cluster, or zero. A search outlasts ctx, until stop is
 // called.
-func (m *missedWatch) update(ctx context.Context, line string) []health.Finding {
+func (m *missedWatch) update(ctx context.Context, line catalog.Line) []health.Finding {
 	ends := m.listed()
 	if ends == nil {
 		return nil
 	}
 
-	hasChanged := line != m.line || !maps.Equal(*ends, m.ends)
-	m.line, m.ends = line, *ends
-	if hasChanged && ends.hasOtherThan(line) {
+	hasChanged := line.Line != m.line || !maps.Equal(*ends, m.ends)
+	m.line, m.ends = line.Line, *ends
+	hasMetEmpty := line.Sight != nil && len(line.Sight.Empty) > 0
+	if hasChanged && (ends.hasOtherThan(line.Line) || hasMetEmpty) {
 		m.stop()
 		ctx, m.cancel = context.WithCancel(context.WithoutCancel(ctx))
 		m.searching.Go(func() { m.searchUntilSettled(ctx) })
@@ -100,8 +113,8 @@ func (m *missedWatch) update(ctx context.Context, line string) []health.Finding 
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.facts.Missed = m.open
-	return health.JudgeMissed(m.facts)
+	m.facts.Missed, m.facts.EmptyStores = m.open, m.empty
+	return slices.Concat(health.JudgeMissed(m.facts), health.JudgeEmptyStores(m.facts))
 }
 
 // isDecided reports whether a search has had a result, or the listing shows that no search is needed.
@@ -128,16 +141,20 @@ func (m *missedWatch) searchUntilSettled(ctx context.Context) {
 
 		var err error
 		found, err = m.search(ctx, found)
+		empty, emptyErr := m.findEmpty(ctx)
 		if ctx.Err() != nil {
 			return
 		}
+		m.mu.Lock()
 		if err == nil || len(found) > 0 {
-			m.mu.Lock()
 			m.open, m.hasResult = found, true
-			m.mu.Unlock()
 		}
+		if emptyErr == nil || len(empty) > 0 {
+			m.empty = empty
+		}
+		m.mu.Unlock()
 
-		isSettled := err == nil && len(found) == 0
+		isSettled := err == nil && emptyErr == nil && len(found)+len(empty) == 0
 		if isSettled || clock.Sleep(ctx, m.pause) != nil {
 			return
 		}

@@ -19,6 +19,7 @@ func TestMissedWritesAreSearchedAfterASign(t *testing.T) {
 			searches++
 			return nil, nil
 		},
+		findEmpty: findNoEmpty,
 	}
 	defer watch.stop()
 
@@ -34,7 +35,7 @@ func TestMissedWritesAreSearchedAfterASign(t *testing.T) {
 	} {
 		stored.Backups = append(stored.Backups, catalog.Snapshot{Line: step.line, Revision: step.revision,
 			Stores: []string{step.store}, Current: step.line == "new"})
-		watch.update(t.Context(), "new")
+		watch.update(t.Context(), catalog.Line{Line: "new"})
 		watch.searching.Wait()
 		if searches != step.searches {
 			t.Errorf("%s: %d searches, want %d", step.name, searches, step.searches)
@@ -51,10 +52,11 @@ func TestMissedWritesAreUndecidedDuringTheFirstSearch(t *testing.T) {
 			<-compared
 			return nil, nil
 		},
+		findEmpty: findNoEmpty,
 	}
 	defer watch.stop()
 
-	watch.update(t.Context(), "new")
+	watch.update(t.Context(), catalog.Line{Line: "new"})
 	if watch.isDecided() {
 		t.Error("decided during the search")
 	}
@@ -63,5 +65,37 @@ func TestMissedWritesAreUndecidedDuringTheFirstSearch(t *testing.T) {
 	watch.searching.Wait()
 	if !watch.isDecided() {
 		t.Error("undecided after the search")
+	}
+}
+
+func findNoEmpty(context.Context) ([]missed.EmptyStore, error) { return nil, nil }
+
+// Such a directory shows only the line of the restore, so no listing starts a search.
+func TestEmptyDirectoryIsReportedUntilItIsConfirmed(t *testing.T) {
+	line := catalog.Line{Line: "new", Run: "r1", Sight: &catalog.Sight{Empty: []string{"main"}}}
+	answers := make(chan []missed.EmptyStore)
+	watch := &missedWatch{
+		listed:    func() *lineEnds { return &lineEnds{{"main", "new"}: 0} },
+		search:    func(context.Context, []missed.Writes) ([]missed.Writes, error) { return nil, nil },
+		findEmpty: func(context.Context) ([]missed.EmptyStore, error) { return <-answers, nil },
+	}
+
+	watch.update(t.Context(), line)
+	if watch.isDecided() {
+		t.Fatal("no search has begun")
+	}
+	defer watch.stop()
+
+	for range 2 { // the second search begins when the first has its result
+		answers <- []missed.EmptyStore{{Name: "main", By: line}}
+	}
+	if found := watch.update(t.Context(), line); len(found) != 1 || found[0].Subject != "main" {
+		t.Errorf("want a warning about store main, got %v", found)
+	}
+
+	close(answers)
+	watch.searching.Wait()
+	if found := watch.update(t.Context(), line); len(found) > 0 {
+		t.Errorf("after the confirmation: %v", found)
 	}
 }

@@ -149,7 +149,7 @@ func (w *watcher) Observe(ctx context.Context) (daemon.Observation, error) {
 	}
 	isMissedUnknown := w.missed != nil && !w.missed.isDecided() // before update, because the search can end meanwhile
 	if w.missed != nil {
-		found = append(found, w.missed.update(ctx, w.history.Line.Line)...)
+		found = append(found, w.missed.update(ctx, w.history.Line)...)
 	}
 	if w.losses != nil { // nothing is more urgent: the only copy of the rows may be rewound
 		found = slices.Concat(w.losses.update(ctx, w.history), found)

@@ -38,6 +38,8 @@ type Facts struct {
 	WaysBack []advice.Choice
 	// Missed are the stored writes that a restore did not see, and that the cluster lacks or may lack.
 	Missed []missed.Writes
+	// EmptyStores are the directories that were empty at a restore, and that may still not be mounted.
+	EmptyStores []missed.EmptyStore
 
 	Deletion   *decide.Deletion // that is open
 	Missing    int64            // keys that the stores have, if the cluster lacks many and no deletion is stored yet

@@ -44,3 +44,8 @@ func (f Facts) DescribeMissed(w missed.Writes) Cause {
 	cause.Otherwise = slices.Concat([]advice.Choice{show}, choices, []advice.Choice{restore, acknowledge})
 	return cause
 }
+
+// OfferNewStore returns the choice that ends the doubt about a directory that was empty at a restore.
+func (f Facts) OfferNewStore(e missed.EmptyStore) advice.Choice {
+	return f.run("runs acknowledge", e.ID()).OnlyIf("the store is new, or its backups are lost")
+}

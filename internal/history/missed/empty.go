@@ -22,6 +22,9 @@ type EmptyStore struct {
 // ID returns the id under which a person confirms that the stores have nothing more.
 func (e EmptyStore) ID() string { return IDPrefix + e.By.Line }
 
+// HasIDOf reports whether one confirmation covers both stores.
+func (e EmptyStore) HasIDOf(other EmptyStore) bool { return e.ID() == other.ID() }
+
 // Settlement returns that confirmation. It has no revision, so it gives up no writes that turn up later.
 func (e EmptyStore) Settlement() Settlement { return Settlement{Line: e.By.Line} }
 

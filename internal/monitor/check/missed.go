@@ -16,7 +16,6 @@ import (
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/store/progress"
-	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
@@ -44,15 +43,13 @@ func (t Target) findMissed(ctx context.Context, repo *repository.Repository, fin
 
 // findEmptyStores adds the stores that only seem to be back, because a restore has written to their mount points.
 func (t Target) findEmptyStores(ctx context.Context, repo *repository.Repository, lines []catalog.Line, c *Result) {
-	for _, e := range missed.FindEmpty(ctx, repo, lines) {
-		acknowledge := advice.Run("runs acknowledge", t.Name, e.ID()).OnlyIf("the store is new, or its backups are lost")
-		c.Facts.Stores.Unseen = append(c.Facts.Stores.Unseen,
-			e.String()+"; if it is new: "+advice.Mention(ctx, "runs acknowledge", t.Name, e.ID()))
+	c.Facts.EmptyStores = missed.FindEmpty(ctx, repo, lines)
+	for _, e := range c.Facts.EmptyStores {
+		c.Facts.Stores.Unseen = append(c.Facts.Stores.Unseen, e.String())
+	}
 
-		if t.Repair == nil { // a repair prints all that was not compared
-			c.add(warning(health.Stores, e.String(), advice.Run("check", t.Name).After("mount its disk"), acknowledge).
-				About(e.Name))
-		}
+	if t.Repair == nil { // a repair prints all that was not compared
+		c.add(health.JudgeEmptyStores(c.Facts)...)
 	}
 }
 

@@ -135,6 +135,16 @@ func JudgeMissed(f diagnosis.Facts) (problems []Finding) {
 	return problems
 }
 
+// JudgeEmptyStores returns a warning for each directory that was empty at a restore.
+func JudgeEmptyStores(f diagnosis.Facts) (problems []Finding) {
+	for _, e := range f.EmptyStores {
+		mount := advice.Run("check", f.Cluster).After("mount its disk")
+		problems = append(problems,
+			NewFinding(problem.Warning, MissingWrites, e.String(), "").Offering(mount, f.OfferNewStore(e)).About(e.Name))
+	}
+	return problems
+}
+
 // causeOf returns the first cause of one of these kinds.
 func (j *judgement) causeOf(kinds ...diagnosis.Kind) (_ diagnosis.Cause, exists bool) {
 	for _, c := range j.d.Causes {

@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/diagnosis"
+	"github.com/requorum/requorum/internal/history/missed"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/recovery/repair"
@@ -226,6 +227,7 @@ func (r *repairRun) showLeft(report repaired) {
 	for _, why := range report.Uncompared {
 		r.say("Not compared: %s.", safetext.Line(why))
 	}
+	r.offerNewStores()
 	if r.isUncompared(report) || report.mayBeEmptied {
 		r.say("If data is missing, and requorum or its Helm chart has taken backups, run:\n" +
 			"  requorum repair --store URL --identity-file requorum.key")
@@ -265,6 +267,22 @@ func (r *repairRun) showAdvice(p check.Entry, label string) {
 	} else if p.Advice != "" {
 		r.say("%s: %s", label, safetext.Line(p.Advice))
 	}
+}
+
+// offerNewStores prints how to end the doubt about the directories that were empty at a restore.
+func (r *repairRun) offerNewStores() {
+	if r.discovered != nil { // its store has only the backups of earlier repairs
+		return
+	}
+
+	var choices []advice.Choice
+	facts := r.checked.Facts
+	for _, e := range slices.CompactFunc(slices.Clone(facts.EmptyStores), missed.EmptyStore.HasIDOf) {
+		choice := facts.OfferNewStore(e)
+		choice.Command.Line = r.Spell(choice.Command)
+		choices = append(choices, choice)
+	}
+	fmt.Fprint(r.text(), advice.Of(choices...).List("  try"))
 }
 
 // isUncompared reports whether etcd only looks healthy, as it also does after an empty start.
