@@ -1,6 +1,7 @@
 package wiring
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,62 +17,132 @@ import (
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/recovery/summary"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// AddOtherClusters adds to an error about missing backups which other clusters have backups in the stores.
+// AddOtherClusters adds to an error about missing backups which other clusters have backups in the stores, or beside
+// them.
 func (t *Target) AddOtherClusters(ctx context.Context, err error) error {
-	if errors.Is(err, catalog.ErrNothingToRestore) {
-		if others := t.AdviseOtherClusters(ctx); others != "" {
-			return fmt.Errorf("%w; %s", err, others)
-		}
+	if !errors.Is(err, catalog.ErrNothingToRestore) {
+		return err
 	}
-	return err
+	others, isAbsent := t.findOtherClusters(ctx)
+	if !isAbsent {
+		return err
+	}
+
+	if len(others.paths) == 0 { // the name of the cluster does not matter, and may be only the default
+		err = fmt.Errorf("%w: %s", catalog.ErrNothingToRestore, others.describe())
+	} else {
+		err = fmt.Errorf("%w; %s", err, others.describe())
+	}
+
+	var choices []advice.Choice
+	for _, near := range others.nearby {
+		repeated := t.Repeat(advice.Each("--store", near.url), "store")
+		choices = append(choices, advice.Paste(repeated).OnlyIf("you mean the backups of "+near.describeClusters()))
+	}
+	if len(choices) == 0 && !t.UsesFlags() { // no other command would get --store
+		choices = append(choices, advice.After("correct --store, or the name of the cluster"))
+	}
+	if len(choices) == 0 {
+		return err
+	}
+	return &advice.Error{Err: err, Offer: advice.Of(choices...)}
 }
 
 // AdviseOtherClusters returns which clusters have backups in the stores that flags name. It returns "" if this cluster
 // may have backups there, or if a configuration names the stores.
 func (t *Target) AdviseOtherClusters(ctx context.Context) string {
-	if !t.IsByFlags() {
+	others, isAbsent := t.findOtherClusters(ctx)
+	if !isAbsent {
 		return ""
 	}
-	names, unlisted := setup.StoredPaths(ctx, t.Config, t.Cluster)
-	where := strings.Join(t.urls, ", ")
-	switch {
-	case unlisted != nil, slices.Contains(names, t.Cluster.Path):
-		return ""
-	case len(names) == 0:
-		return "there is no backup of any cluster in " + where + ": " + adviseOtherURLs(ctx, t.urls)
-	}
-	return fmt.Sprintf("%s has backups of %s: use this name, or --path", where, strings.Join(names, ", "))
+	return others.describe()
 }
 
-// adviseOtherURLs returns where else in the buckets of these URLs there are backups, if the credentials may list them.
-func adviseOtherURLs(ctx context.Context, stores []string) string {
-	var found []string
+// otherClusters is what stores have in the place of the cluster that a call names.
+type otherClusters struct {
+	urls   []string
+	paths  []string      // of the clusters in these stores
+	nearby []nearbyStore // only if there are no paths
+}
+
+// A nearbyStore has backups, and is in the same bucket or parent directory as a store without any.
+type nearbyStore struct {
+	url      string
+	clusters []string
+}
+
+func (s nearbyStore) describeClusters() string { return safetext.Line(strings.Join(s.clusters, ", ")) }
+
+func (o otherClusters) describe() string {
+	where := strings.Join(o.urls, ", ")
+	if len(o.paths) > 0 {
+		return fmt.Sprintf("%s has backups of %s: use this name, or --path", where, strings.Join(o.paths, ", "))
+	}
+
+	var hints []string
+	for _, near := range o.nearby {
+		for _, cluster := range near.clusters {
+			hints = append(hints, cluster+" is in "+safetext.Command("--store", near.url))
+		}
+	}
+	return "there is no backup of any cluster in " + where + ": " + cmp.Or(strings.Join(hints, "; "), "check the URL")
+}
+
+// findOtherClusters reports whether flags name the stores, and these are proven to lack this cluster.
+func (t *Target) findOtherClusters(ctx context.Context) (others otherClusters, isAbsent bool) {
+	if !t.IsByFlags() {
+		return otherClusters{}, false
+	}
+	paths, unlisted := setup.StoredPaths(ctx, t.Config, t.Cluster)
+	if unlisted != nil || slices.Contains(paths, t.Cluster.Path) {
+		return otherClusters{}, false
+	}
+
+	others = otherClusters{urls: t.urls, paths: paths}
+	if len(paths) == 0 {
+		others.nearby = findNearbyStores(ctx, t.urls)
+	}
+	return others, true
+}
+
+// findNearbyStores searches the buckets of these URLs, or the parents of directories, as far as they may be listed.
+func findNearbyStores(ctx context.Context, stores []string) (nearby []nearbyStore) {
 	for _, store := range stores {
 		u, err := url.Parse(store)
-		if err != nil || u.Scheme == "file" || strings.Trim(u.Path, "/") == "" {
+		if err != nil || strings.Trim(u.Path, "/") == "" {
 			continue
 		}
 
-		u.Path, u.RawPath = "", ""
+		top := ""
+		if u.Scheme == "file" {
+			top = path.Dir(path.Clean(u.Path))
+		}
+		u.Path, u.RawPath = top, ""
 		paths, _ := findPaths(ctx, []string{u.String()}) // this is only a hint
-		for _, cluster := range paths {
-			u.Path = strings.TrimSuffix(path.Dir("/"+cluster), "/")
-			found = append(found, path.Base(cluster)+" is in "+safetext.Command("--store", u.String()))
+
+		for _, cluster := range paths[:min(len(paths), fewClusters)] {
+			u.Path = path.Dir(path.Join("/", top, cluster))
+			if u.Scheme != "file" {
+				u.Path = strings.TrimSuffix(u.Path, "/")
+			}
+
+			i := slices.IndexFunc(nearby, func(s nearbyStore) bool { return s.url == u.String() })
+			if i < 0 {
+				i, nearby = len(nearby), append(nearby, nearbyStore{url: u.String()})
+			}
+			nearby[i].clusters = append(nearby[i].clusters, path.Base(cluster))
 		}
 	}
-
-	if len(found) == 0 {
-		return "check the URL"
-	}
-	return strings.Join(found[:min(len(found), fewClusters)], "; ")
+	return nearby
 }
 
-// fewClusters is how many clusters a hint names.
+// fewClusters is how many clusters a hint names for one store.
 const fewClusters = 5
 
 // storedTargets returns the clusters with backups in the stores, each by its path, or else the cluster default.
