@@ -41,6 +41,8 @@ type observation struct {
 	last *memberList
 	// backedUp are, with --fenced, the voters of the newest backup. The empty etcd of a new machine has a newer list.
 	backedUp []ListedMember
+	// keyless has the results of [observation.hasKeylessDisk], by member.
+	keyless map[string]bool
 	// disks and unreadable are the result of [diskReader.present], once it was called.
 	disks      []lineage.Disk
 	unreadable []error

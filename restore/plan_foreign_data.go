@@ -9,6 +9,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -97,15 +98,34 @@ func (fl *fleet) describeForeignDisk(ctx context.Context, o *observation, joined
 
 // isEmptySuccessor reports whether the old machines are fenced, and the etcd of a member has never had a key. A package
 // has started it on a new machine, so its disk shows nothing about the cluster.
-func (fl *fleet) isEmptySuccessor(o *observation, name string) bool {
+func (fl *fleet) isEmptySuccessor(ctx context.Context, o *observation, name string) bool {
 	i := slices.IndexFunc(fl.Members, func(m Placed) bool { return m.Name == name })
 	if i < 0 || len(fl.answers.Fenced) == 0 {
 		return false
 	}
 
-	return slices.ContainsFunc(o.statuses, func(s cluster.MemberStatus) bool {
-		return s.Endpoint == fl.Members[i].ClientURL && s.Err == nil && s.Revision == 1
+	member := fl.Members[i]
+	answered := slices.IndexFunc(o.statuses, func(s cluster.MemberStatus) bool {
+		return s.Endpoint == member.ClientURL && s.Err == nil
 	})
+	if answered >= 0 {
+		return o.statuses[answered].Revision == 1
+	}
+	return o.hasKeylessDisk(ctx, member)
+}
+
+// hasKeylessDisk reports whether the disk of a member is proven never to have had a key. It reads each disk once.
+func (o *observation) hasKeylessDisk(ctx context.Context, m Placed) bool {
+	if isKeyless, wasRead := o.keyless[m.Name]; wasRead {
+		return isKeyless
+	}
+
+	s, err := m.On.Inspect(ctx, InspectRequest{Member: m.Member, Log: true})
+	if o.keyless == nil {
+		o.keyless = map[string]bool{}
+	}
+	o.keyless[m.Name] = err == nil && s.Log != nil && lineage.Log(*s.Log).HasNeverHadKeys()
+	return o.keyless[m.Name]
 }
 
 // evidence returns what the configuration and the members' disks contain about the cluster.
@@ -115,17 +135,16 @@ func (fl *fleet) evidence(ctx context.Context, o *observation) identity.Evidence
 		e.Configured = append(e.Configured, identity.Member{Name: m.Name, PeerURLs: []string{m.PeerURL}})
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.states)) {
-		if fl.isEmptySuccessor(o, name) {
+		listed := o.states[name].Listed
+		if len(listed) == 0 || fl.isEmptySuccessor(ctx, o, name) {
 			continue
 		}
 
 		c := identity.Cluster{Where: "on the disk of " + name}
-		for _, m := range o.states[name].Listed {
+		for _, m := range listed {
 			c.Members = append(c.Members, identity.Member{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs})
 		}
-		if len(c.Members) > 0 {
-			e.Members = append(e.Members, c)
-		}
+		e.Members = append(e.Members, c)
 	}
 	return e
 }

@@ -38,6 +38,13 @@ type Log struct {
 	DBMissing bool `json:"db_missing,omitempty"`
 }
 
+// HasNeverHadKeys reports whether all of the disk was read, and no key was ever written to it. Users and roles do not
+// count, because installers create them.
+func (l Log) HasNeverHadKeys() bool {
+	isWhole := l.Problem == "" && l.Damage == "" && l.DBDamage == ""
+	return isWhole && l.DBRevision == 1 && l.Change <= l.DBIndex
+}
+
 // HasFlawsOf reports whether both logs are whole, damaged or unreadable alike. The descriptions do not count, because
 // another version can have written one of them.
 func (l Log) HasFlawsOf(o Log) bool {

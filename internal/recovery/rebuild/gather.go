@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/hosts/servicekind"
 	"github.com/requorum/requorum/internal/sys/patience"
 	"github.com/requorum/requorum/restore"
@@ -93,18 +94,14 @@ func (s Site) inspectMachine(ctx context.Context, m restore.Placed) Machine {
 	return found
 }
 
-// judgeDisk returns what a disk proves. Users and roles do not count, because installers create them.
+// judgeDisk returns what a disk proves.
 func judgeDisk(s restore.State) Disk {
-	log := s.Log
 	switch {
 	case s.Unseen || s.OtherDir != "":
 		return MayHaveKeys
-	case log == nil:
+	case s.Log == nil:
 		return NoData
-	}
-
-	isWhole := log.Problem == "" && log.Damage == "" && log.DBDamage == ""
-	if isWhole && log.DBRevision == 1 && log.Change <= log.DBIndex {
+	case lineage.Log(*s.Log).HasNeverHadKeys():
 		return NoKeys
 	}
 	return MayHaveKeys
