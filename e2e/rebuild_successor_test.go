@@ -8,12 +8,11 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
-// The successor has another name and address, and an empty etcd runs there. It gets the data only when the old machine
-// is off, and the start command is its own.
-func TestRebuildOnASuccessor(t *testing.T) {
-	t.Parallel()
-	need.Tier(t, need.CI)
-	inPrivate(t, `ctl=`+etcdtest.Binary(t, "etcdctl", etcdtest.Latest)+` top=$PWD
+// withOldMachine runs a script in the empty home of a successor, while the old machine m1 serves at 10.9.0.1. replace
+// ends that machine, and starts an empty etcd n1 at 10.9.0.2. The rebuild must bring the old key there.
+func withOldMachine(t *testing.T, script string) command.Result {
+	t.Helper()
+	return inPrivate(t, `ctl=`+etcdtest.Binary(t, "etcdctl", etcdtest.Latest)+` top=$PWD
 boot() {
 	ip address add $2/32 dev lo
 	etcd --name $1 --data-dir $top/data --listen-client-urls http://$2:2379 --advertise-client-urls http://$2:2379 \
@@ -22,22 +21,76 @@ boot() {
 	pid=$!
 	timeout 2m sh -c "until $ctl --endpoints $2:2379 endpoint health >/dev/null 2>&1; do sleep .1; done"
 }
-repair() {
-	requorum repair --store $top/store --identity-file requorum.key --yes --fenced m1 --successor m1=n1@10.9.0.2
-}
+stop() { kill $pid; wait $pid || true; }
+replace() { stop; rm -r $top/data; ip address del 10.9.0.1/32 dev lo; boot n1 10.9.0.2; }
+correct_start() { sed -i '/start:/{s/10.9.0.1/10.9.0.2/g; s/ m1/ n1/g}' requorum.yaml; }
+repair="requorum repair --store $top/store --identity-file requorum.key"
+answered="$repair --yes --fenced m1 --successor m1=n1@10.9.0.2"
 
 boot m1 10.9.0.1; $ctl --endpoints 10.9.0.1:2379 put /app/key before-the-loss
 mkdir store old new; cd old
 requorum init dcs --store $top/store --encrypt --spool-dir $top/spool --allow-tmpfs-spool
 cd ../new; cp ../old/requorum.key .
-repair || echo "while the old machine serves: $?"
+`+script+`
+grep -e name: -e _url: requorum.yaml; $ctl --endpoints 10.9.0.2:2379 get /app/key`).Exits(t, command.ExitOK,
+		"m1 becomes n1 at 10.9.0.2", "name: n1", "peer_url: http://10.9.0.2:2380", "before-the-loss")
+}
 
-kill -9 $pid; wait $pid || true; rm -r $top/data; boot n1 10.9.0.2
-repair || echo "with the old start command: $?"
+// The successor has another name and address, and an empty etcd runs there. It gets the data only when the old machine
+// is off, the start command is its own, and a person has answered. The flag can be repeated.
+func TestRebuildOnASuccessor(t *testing.T) {
+	t.Parallel()
+	need.Tier(t, need.CI)
+	withOldMachine(t, `
+$answered || echo "while the old machine serves: $?"
+replace
+$repair --successor other=10.9.0.2 || echo "an unknown member: $?"
+$repair --successor m1=10.9.0.2:2379 || echo "a port: $?"
+$answered || echo "with the old start command: $?"
+correct_start
+$repair --yes --successor m1=n1@10.9.0.2 || echo "unanswered: $?"
+$answered`).Exits(t, command.ExitOK,
+		"while the old machine serves: 14", "still answers at http://10.9.0.1:2379", "an unknown member: 2", "a port: 2",
+		"with the old start command: 2", "service.start of m1", "unanswered: 14", "--fenced m1",
+		"set aside the empty one", "dcs is rebuilt")
+}
 
-sed -i '/start:/{s/10.9.0.1/10.9.0.2/g; s/ m1/ n1/g}' requorum.yaml
-repair
-$ctl --endpoints 10.9.0.2:2379 get /app/key`).Exits(t, command.ExitOK,
-		"while the old machine serves: 14", "still answers at http://10.9.0.1:2379",
-		"with the old start command: 2", "service.start of m1", "dcs is rebuilt", "before-the-loss")
+// The etcd of the successor has run, and is stopped. Its installer has added a user, and no key.
+func TestRebuildOnAStoppedSuccessor(t *testing.T) {
+	t.Parallel()
+	need.Tier(t, need.Nightly)
+	withOldMachine(t, `
+replace; $ctl --endpoints 10.9.0.2:2379 user add installer:secret; stop
+$answered || correct_start
+$answered`).Exits(t, command.ExitOK, "dcs is rebuilt")
+}
+
+// A client has written to the successor, which is then at the revision of the backup. That is no healthy cluster.
+func TestRebuildOnASuccessorWithKeys(t *testing.T) {
+	t.Parallel()
+	need.Tier(t, need.Nightly)
+	withOldMachine(t, `
+replace; $ctl --endpoints 10.9.0.2:2379 put /other/key written; stop
+$answered || correct_start
+$answered 2>refusal || echo "with a key: $?"; cat refusal
+$(grep '^ *requorum .*restore dcs' refusal) --yes
+$answered`).Exits(t, command.ExitOK, "with a key: 14", "another cluster than the one in the backups", "dcs is healthy")
+}
+
+// The old machine is not reached, so the person is asked for its successor.
+func TestRebuildAsksForTheSuccessor(t *testing.T) {
+	t.Parallel()
+	need.Tier(t, need.Nightly)
+	keyboard, terminal := command.OpenTerminal(t)
+	if _, err := keyboard.WriteString("n1@10.9.0.2\nyes\ndcs\n"); err != nil {
+		t.Fatal(err)
+	}
+
+	withOldMachine(t, `
+replace
+elsewhere() { unshare -u sh -c "hostname successor; exec $repair"; }
+elsewhere </dev/null || echo "without a terminal: $?"
+correct_start
+elsewhere <`+terminal).Exits(t, command.ExitOK,
+		"without a terminal: 1", "--successor m1=ADDRESS", "Address of the new machine for m1", "dcs is rebuilt")
 }

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -218,29 +219,24 @@ func TestRebuildAfterAKill(t *testing.T) {
 	etcdtest.MustEqual(t, want, s.rows())
 }
 
-// The new machine has another address and another name. A flag gives both.
-func TestRebuildWithASuccessor(t *testing.T) {
+// The chart has signed the backups. The last lines have the whole command with which it trusts this machine.
+func TestRebuildNamesTheChart(t *testing.T) {
 	t.Parallel()
-	need.Tier(t, need.CI)
-	inPrivate(t, `ctl=`+etcdtest.Binary(t, "etcdctl", etcdtest.Latest)+`; ip address add 192.0.2.1/32 dev lo
-serve() {
-	etcd --name $1 --data-dir $PWD/data --listen-client-urls http://$2:2379 --advertise-client-urls http://$2:2379 \
-		--listen-peer-urls http://$2:2380 --initial-advertise-peer-urls http://$2:2380 >>log 2>&1 &
-	timeout 2m sh -c "until $ctl --endpoints $2:2379 get none 2>/dev/null; do sleep .1; done"
-}
-serve old 192.0.2.1; $ctl --endpoints 192.0.2.1:2379 put greeting hello
-requorum init dcs --store store --encrypt --spool-dir spool --allow-tmpfs-spool
-kill $!; wait $! || true; rm -r data; mkdir lost; mv requorum.yaml requorum-signing.key lost
-ip address del 192.0.2.1/32 dev lo; ip address add 192.0.2.2/32 dev lo
+	need.Tier(t, need.Nightly)
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.signBackups()
+	mount := filepath.Join(s.dir, "run/requorum/signing")
+	tool(t, "install", "-D", "-m600", filepath.Join(s.dir, "signing.key"), filepath.Join(mount, "signing.key"))
+	s.replace("signing_key_file: signing.key", "signing_key_file: "+mount+"/signing.key")
 
-again="requorum repair --store store --identity-file requorum.key --yes"
-$again --successor other=192.0.2.2 || echo "unknown $?"
-$again --successor old=192.0.2.2:2379 || echo "port $?"
-sed -i '/start:/s/192.0.2.1/192.0.2.2/g' requorum.yaml
-$again --successor old=new@192.0.2.2 || echo "unanswered $?"
-$again --successor old=new@192.0.2.2 || echo "repeated $?"
-grep -e name: -e _url: requorum.yaml`).Exits(t, command.ExitOK, "unknown 2", "port 2", "unanswered 14", "repeated 14",
-		"old becomes new at 192.0.2.2", "name: new", "peer_url: http://192.0.2.2:2380", "--fenced old")
+	const release = `,"annotations":{"meta.helm.sh/release-name":%q,"meta.helm.sh/release-namespace":"db"}`
+	s.putObject("deployments/db/guard", fmt.Sprintf(release, "guard"), `,"mountPath":"/run/requorum/signing"`)
+	s.putObject("deployments/db/web", fmt.Sprintf(release, "web"), "")
+	s.backup()
+	tool(t, "rm", "-r", mount)
+
+	s.newMachine().repair("--yes").Exits(t, command.ExitOK,
+		"helm upgrade guard deploy/helm/requorum -n db --reuse-values --set 'signers={")
 }
 
 // The backups are elsewhere in the bucket.

@@ -3,7 +3,6 @@ package hosts
 import (
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -169,15 +168,15 @@ func (p *patroniLayout) comeBack() {
 	p.shell("systemctl start patroni", p.nodes...)
 
 	rebuilt := p.rebuild().Exits(p.t, command.ExitAgents, isRebuilt...)
-	advised := regexp.MustCompile(`runs\s+acknowledge\s+dcs\s+(\w+)`).FindStringSubmatch(rebuilt.Stdout)
-	if !says(rebuilt, "DATA LOSS SUSPECTED") || advised == nil || !says(rebuilt, "ignore_slots=null") {
+	if !says(rebuilt, "DATA LOSS SUSPECTED") || !says(rebuilt, "ignore_slots=null") {
 		p.t.Fatal("the last lines must name the lost rows and the kept slots")
 	}
-	if asked := strings.Count(rebuilt.Stderr, "the old machines of"); asked != 1 {
-		p.t.Errorf("%d questions about the old machines", asked)
+	for _, question := range []string{"the old machines of", "accepts this loss"} {
+		if asked := strings.Count(rebuilt.Stderr, question); asked != 1 {
+			p.t.Errorf("%d questions about %q", asked, question)
+		}
 	}
 
-	p.placeholders = append(p.placeholders, "RUN", advised[1], " main", " "+p.scope)
-	p.leftToDo = instructions{lostPage, []string{"requorum runs acknowledge dcs RUN",
-		"patronictl edit-config main --set ignore_slots=null --force"}}
+	p.placeholders = append(p.placeholders, " main", " "+p.scope)
+	p.leftToDo = instructions{lostPage, []string{"patronictl edit-config main --set ignore_slots=null --force"}}
 }

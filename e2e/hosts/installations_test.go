@@ -32,7 +32,7 @@ type installation struct {
 	// duringRepair changes the site for that repair. It can be nil.
 	duringRepair func(*life) (afterwards func())
 
-	// repetitions is how often the way back stops for the installer, and is typed again.
+	// repetitions is how often the way back stops, as for the installer, and is typed again.
 	repetitions int
 
 	speed *speedTrial // only in the tier nightly; can be nil
@@ -114,7 +114,7 @@ type life struct {
 	exports      string   // the lines with export that were typed in the present shell
 	effort       effort   // in the present shell
 
-	leftToDo instructions // the decisions that the way back has listed for a person
+	leftToDo instructions // what the way back has listed for a person; the table counts it, too
 }
 
 // An effort is what a person has spent. Lines with export are not counted.
@@ -165,9 +165,8 @@ func (l *life) play(watch *stopwatch) (cells []string) {
 	if l.effort.commands != 2+i.repetitions || l.effort.edits > 0 {
 		l.t.Errorf("the way back must take two commands, %d repetitions and no edit: %s", i.repetitions, l.effort)
 	}
-	cells = append(cells, l.logOut())
 	l.follow(l.leftToDo)
-	l.logOut()
+	cells = append(cells, l.logOut())
 	l.proveAll(running)
 	watch.timeLastQuestion()
 	return cells

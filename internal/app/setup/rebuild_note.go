@@ -14,7 +14,6 @@ import (
 
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/sys/disk"
-	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -27,20 +26,19 @@ type RebuildNote struct {
 	NewSigner  config.Signer `json:"new_signer,omitempty"` // of this machine
 	IsFromPod  bool          `json:"from_pod,omitempty"`   // a pod has taken the backup
 	ChartSigns bool          `json:"chart_signs,omitempty"`
+	// ChartNamespace is that of the StatefulSet which the chart protects, or "".
+	ChartNamespace string `json:"chart_namespace,omitempty"`
 
 	IsInRepair     bool     `json:"in_repair,omitempty"`    // repair has worked with it
 	HasNewMachines bool     `json:"new_machines,omitempty"` // repair has begun to rebuild the cluster on them
 	Successors     []string `json:"successors,omitempty"`   // the values of that flag which are in the configuration
 }
 
-// podSecrets is where the Helm chart and the manifests mount their Secrets.
-const podSecrets = "/run/requorum/"
-
 // newRebuildNote returns the note for the configuration in a manifest.
 func newRebuildNote(m catalog.Manifest, keys RecoveredKeys) RebuildNote {
 	note := RebuildNote{BackupTime: m.Time, NewSigner: keys.NewSigner,
 		IsFromPod:  strings.Contains(string(m.Config), podSecrets),
-		ChartSigns: strings.Contains(string(m.Config), podSecrets+"signing/")}
+		ChartSigns: strings.Contains(string(m.Config), podSigningKey), ChartNamespace: findChartNamespace(m.Config)}
 	for _, member := range m.Members {
 		if !member.Learner && member.Name != "" { // one that has never started has no name
 			note.OldMembers = append(note.OldMembers, member.Name)
@@ -98,11 +96,4 @@ func ReplaceAtOnce(path string, text []byte) error {
 func IsServiceActive(ctx context.Context) bool {
 	_, err := systemctl(ctx, "is-active")
 	return err == nil
-}
-
-// DescribeChartUpgrade returns the command with which the Helm chart trusts these signers. Until then, its pod reports
-// the backups of a new signer as those of an intruder.
-func DescribeChartUpgrade(signers []config.Signer) string {
-	return "helm upgrade RELEASE CHART -n NAMESPACE --reuse-values --set 'signers={" +
-		strings.Join(setting.Texts(signers), ",") + "}'"
 }

@@ -9,11 +9,13 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/diagnosis"
+	"github.com/requorum/requorum/internal/k8s/helm"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/recovery/rebuild"
 	"github.com/requorum/requorum/internal/recovery/repair"
@@ -35,6 +37,38 @@ func (b *rebuildRun) canComplete(result repair.Result) bool {
 	return result.Quorum == decide.QuorumYes && hasItsData && !slices.ContainsFunc(result.Causes, isOther)
 }
 
+// refuseOtherCluster returns an error if the cluster that serves has no history in the stores. So it is when a client
+// has written to the empty etcd of a successor, whose other address hides the loss from the ordinary repair.
+func (b *rebuildRun) refuseOtherCluster(ctx context.Context, result repair.Result) error {
+	r := b.run
+	isRestore := func(c diagnosis.Cause) bool { return c.Remedy != nil && c.Remedy.Action == diagnosis.Restore }
+	if b.note.HasNewMachines || slices.ContainsFunc(result.Applied, isRestore) {
+		return nil
+	}
+
+	repo, err := r.Repository(ctx)
+	if err != nil {
+		return err
+	}
+	lines, err := repo.Lines(ctx)
+	if rebuild.ServesStoredHistory(r.checked.Facts.Members, lines) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	name := r.Cluster.Name
+	restoreBackup := advice.Run("restore", name).With(advice.From("store"),
+		advice.Flag{Name: "--replace-healthy", Value: name}, advice.Switch("--other-cluster"))
+	keepPresent := "take a backup, confirm its line with " + r.Mention("lines accept", name) + ", and repeat this command"
+	return agents.Refusal{
+		What: "the etcd that serves has keys, and is another cluster than the one in the backups of " + name,
+		Risk: "its clients work without the old data",
+	}.Offering(restoreBackup.OnlyIf("the old machines stay off, and you want their data").Losing("the present keys"),
+		advice.After(keepPresent).OnlyIf("this etcd has the right data"))
+}
+
 // complete takes the steps after the restore. Each can be repeated.
 func (b *rebuildRun) complete(ctx context.Context) (err error) {
 	r, wait := b.run, time.Duration(0)
@@ -51,7 +85,10 @@ func (b *rebuildRun) complete(ctx context.Context) (err error) {
 	if err := b.protect(ctx); err != nil {
 		return err
 	}
-	b.listKeys()
+	if err := b.acknowledgeLosses(ctx); err != nil {
+		return err
+	}
+	b.listKeys(ctx)
 
 	if err := b.reload(); err != nil { // with the secrets that init has saved
 		return err
@@ -101,12 +138,17 @@ func haveOrHas(names []string) string {
 }
 
 func (b *rebuildRun) readNodes(ctx context.Context) ([]*mvccpb.KeyValue, error) {
+	return b.readObjects(ctx, "minions")
+}
+
+// readObjects returns the objects of Kubernetes in one directory of etcd.
+func (b *rebuildRun) readObjects(ctx context.Context, dir string) ([]*mvccpb.KeyValue, error) {
 	client, err := b.run.Dial()
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	return client.Get(ctx, b.run.Cluster.KubernetesPrefixes()[0]+"minions/")
+	return client.Get(ctx, b.run.Cluster.KubernetesPrefixes()[0]+dir+"/")
 }
 
 // protect starts the service, or else takes a backup, unless a service runs elsewhere.
@@ -179,8 +221,41 @@ func (b *rebuildRun) askToStart(ctx context.Context, facts rebuild.ServiceFacts)
 	return r.askWhether(ctx, "this machine is to run the service, which takes the backups")
 }
 
+// acknowledgeLosses shows what the restore on the new machines has found to be lost, and ends its warning if a person
+// accepts that. The question about the old machines cannot do so, because the loss was unknown then.
+func (b *rebuildRun) acknowledgeLosses(ctx context.Context) error {
+	r := b.run
+	canAsk := cli.IsTerminal(r.In) && r.HungUp() == nil
+	if !b.note.HasNewMachines || !canAsk {
+		return nil
+	}
+
+	repo, err := r.Repository(ctx)
+	if err != nil {
+		return err
+	}
+	restores, _ := repo.Restores(ctx) // the last check reports what cannot be read, and what stays open
+	backups, _ := repo.Marked(ctx)
+
+	for _, v := range check.OpenVerdicts(restores, backups) {
+		if !v.SuspectsLoss || v.Ended.Before(b.note.BackupTime) {
+			continue
+		}
+
+		r.say("Restore %s did not prove everything: %s", v.Run, safetext.Line(v.What))
+		isAccepted, err := r.askWhether(ctx, "the data's owner accepts this loss")
+		if err == nil && isAccepted {
+			err = r.runCommand(ctx, b.cause, advice.Run("runs acknowledge", r.Cluster.Name, v.Run).Command)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // listKeys adds who must learn of this machine's signing key.
-func (b *rebuildRun) listKeys() {
+func (b *rebuildRun) listKeys(ctx context.Context) {
 	cl := b.run.Cluster
 	if b.note.NewSigner == "" {
 		return
@@ -188,8 +263,21 @@ func (b *rebuildRun) listKeys() {
 
 	b.todo = append(b.todo, setup.DescribeNewSigner(string(cl.IdentityFile), b.note.NewSigner))
 	if b.note.ChartSigns {
-		b.todo = append(b.todo, "Let the Helm chart trust this machine:\n    "+setup.DescribeChartUpgrade(cl.Signers))
+		b.todo = append(b.todo, "Let the Helm chart trust this machine. "+
+			setup.DescribeChartUpgrade(b.findChart(ctx), cl.Signers))
 	}
+}
+
+// findChart returns the release of the Helm chart, as far as the configuration or the restored objects name it.
+func (b *rebuildRun) findChart(ctx context.Context) helm.Release {
+	if b.note.ChartNamespace != "" { // this etcd runs in Kubernetes, and has none of its objects
+		return helm.Release{Namespace: b.note.ChartNamespace}
+	}
+
+	// Without an answer, the command has placeholders.
+	deployments, _ := b.readObjects(ctx, "deployments")
+	cronJobs, _ := b.readObjects(ctx, "cronjobs")
+	return setup.FindChart(slices.Concat(deployments, cronJobs))
 }
 
 // conclude prints what is left and the last line, and returns the exit code.

@@ -144,8 +144,12 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 	if err != nil && !errors.Is(err, cli.ErrReported) {
 		return err
 	}
-	if err == nil && r.rebuild != nil && !r.plan && r.rebuild.canComplete(result) {
-		if err := r.rebuild.complete(ctx); err != nil {
+	if err == nil && r.rebuild != nil && r.rebuild.canComplete(result) {
+		err := r.rebuild.refuseOtherCluster(ctx, result)
+		if err == nil && !r.plan {
+			err = r.rebuild.complete(ctx)
+		}
+		if err != nil {
 			return r.finishEarly(err)
 		}
 	}

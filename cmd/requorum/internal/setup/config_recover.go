@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/k8s/helm"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -70,8 +71,8 @@ func runConfigRecover(ctx context.Context, env *wiring.Env, name string, from wi
 	} else {
 		printRecovered(env.App, got.Backup, got.Missing, to)
 		if got.Note.ChartSigns && got.Keys.NewSigner != "" {
-			env.PrintNote("let requorum's Helm chart trust this machine after the restore:\n  %s",
-				setup.DescribeChartUpgrade(got.Keys.Signers))
+			env.PrintNote("let requorum's Helm chart trust this machine after the restore. %s",
+				setup.DescribeChartUpgrade(helm.Release{Namespace: got.Note.ChartNamespace}, got.Keys.Signers))
 		}
 	}
 	wiring.WarnOfOutdatedKey(env.App, got.NewerUnsigned, to)
