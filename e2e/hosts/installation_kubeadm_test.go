@@ -15,6 +15,7 @@ var kubernetesInstallations = []installation{
 		stop:  "mkdir /root/away; mv /etc/kubernetes/manifests/* /root/away; while pidof -q etcd; do sleep 0.2; done",
 		start: "mv /root/away/* /etc/kubernetes/manifests; systemctl restart kubelet",
 	}),
+	interruptedKubeadm(),
 	kubespray,
 }
 
@@ -37,6 +38,13 @@ func kubeadmOn(name string, hosts int, speed *speedTrial) installation {
 		setUp:  instructions{"setup/kubeadm.md", kubernetesSetUp},
 		repair: kubernetesRepair, speed: speed,
 	}
+}
+
+// interruptedKubeadm returns one node on which the first kubeadm init of the way back ends before its last phase.
+func interruptedKubeadm() installation {
+	i := kubeadmOn("kubeadm, interrupted", 1, nil)
+	i.isInCI, i.repetitions = false, 1
+	return i
 }
 
 // kubeadmSettings mount the encryption configuration from a directory of its own.
@@ -72,11 +80,20 @@ func (k kubeadmLayout) loseData() {
 	})
 }
 
-// uncheckedKubeadm takes the place of kubeadm, whose checks the hosts do not pass.
+// uncheckedKubeadm takes the place of kubeadm, whose checks the hosts do not pass. Only those of its files count. With
+// the file /root/interrupt, one init ends when it has written the manifests.
 const uncheckedKubeadm = `#!/bin/sh
-[ "$1 $2" = "init --config" ] && set -- "$1" "$2" "$3"` + withoutPreflight + `
-exec /mnt/kube/bin/kubeadm "$@"
-`
+kubeadm=/mnt/kube/bin/kubeadm
+[ "$1 $2" = "init --config" ] || exec $kubeadm "$@"
+shift
+if $kubeadm init phase preflight "$@" 2>&1 | grep 'ERROR FileAvailable'; then exit 1; fi
+if rm /root/interrupt 2>/dev/null; then
+	for phase in "certs all" "kubeconfig all" "etcd local" "control-plane all"; do
+		$kubeadm init phase $phase "$1" "$2" || exit
+	done
+	echo the power has failed; exit 1
+fi
+exec $kubeadm init "$1" "$2"` + withoutPreflight + "\n"
 
 func (k kubeadmLayout) comeBack() {
 	for _, h := range k.all {
@@ -85,6 +102,15 @@ func (k kubeadmLayout) comeBack() {
 		h.file(k.t, "/usr/local/bin/kubeadm", uncheckedKubeadm, 0o755)
 	}
 
-	k.rebuild().Exits(k.t, command.ExitOK, isRebuilt...).Exits(k.t, command.ExitOK, "reconnected")
+	var rebuilt command.Result
+	if k.installation.repetitions > 0 {
+		k.shell("touch /root/interrupt", k.all...)
+		k.rebuild().Exits(k.t, command.ExitError, "the power has failed")
+		rebuilt = k.enter(k.all[0], lostPage, repairFromKey)
+	} else {
+		rebuilt = k.rebuild()
+	}
+
+	rebuilt.Exits(k.t, command.ExitOK, isRebuilt...).Exits(k.t, command.ExitOK, "reconnected")
 	k.shell("grep kubelet-client-current.pem /etc/kubernetes/kubelet.conf", k.all...)
 }
