@@ -42,7 +42,7 @@ func kubeadmOn(name string, hosts int, speed *speedTrial) installation {
 
 // interruptedKubeadm returns one node on which the first kubeadm init of the way back ends before its last phase.
 func interruptedKubeadm() installation {
-	i := kubeadmOn("kubeadm, interrupted", 1, nil)
+	i := kubeadmOn("interrupted kubeadm", 1, nil)
 	i.isInCI, i.repetitions = false, 1
 	return i
 }
