@@ -29,7 +29,7 @@ func (t *Target) AddOtherClusters(ctx context.Context, err error) error {
 	if !errors.Is(err, catalog.ErrNothingToRestore) {
 		return err
 	}
-	others, isAbsent := t.findOtherClusters(ctx)
+	others, isAbsent := findOtherClusters(ctx, t)
 	if !isAbsent {
 		return err
 	}
@@ -57,7 +57,7 @@ func (t *Target) AddOtherClusters(ctx context.Context, err error) error {
 // AdviseOtherClusters returns which clusters have backups in the stores that flags name. It returns "" if this cluster
 // may have backups there, or if a configuration names the stores.
 func (t *Target) AdviseOtherClusters(ctx context.Context) string {
-	others, isAbsent := t.findOtherClusters(ctx)
+	others, isAbsent := findOtherClusters(ctx, t)
 	if !isAbsent {
 		return ""
 	}
@@ -95,7 +95,7 @@ func (o otherClusters) describe() string {
 }
 
 // findOtherClusters reports whether flags name the stores, and these are proven to lack this cluster.
-func (t *Target) findOtherClusters(ctx context.Context) (others otherClusters, isAbsent bool) {
+func findOtherClusters(ctx context.Context, t *Target) (others otherClusters, isAbsent bool) {
 	if !t.IsByFlags() {
 		return otherClusters{}, false
 	}
