@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/embedded"
 	"github.com/requorum/requorum/internal/etcd/etcdflags"
 	"github.com/requorum/requorum/internal/sys/child"
+	"github.com/requorum/requorum/internal/sys/environ"
 )
 
 // startTimeout limits the start of a member, which waits for a quorum.
@@ -129,10 +130,8 @@ func (s *program) Start(ctx context.Context) error {
 	defer log.Close()
 	cmd := exec.Command(s.path, s.args...)
 	cmd.Stdout, cmd.Stderr = log, log
-	// The environment can contain settings for another etcd, and the socket at which systemd listens to the service.
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
-		return strings.HasPrefix(v, "ETCD_") || strings.HasPrefix(v, "NOTIFY_SOCKET=")
-	})
+	// The environment can contain settings for another etcd.
+	cmd.Env = slices.DeleteFunc(environ.ForMembers(), func(v string) bool { return strings.HasPrefix(v, "ETCD_") })
 	cmd.Env = append(cmd.Env, etcdflags.SandboxMark)
 	done := make(chan struct{})
 	var exit error

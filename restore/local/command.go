@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/sys/environ"
 	"github.com/requorum/requorum/internal/sys/shell"
 	"github.com/requorum/requorum/restore"
 )
@@ -28,7 +29,7 @@ func (c commands) runShell(ctx context.Context, verb, text string) (code int, ou
 
 	bounded, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it did not end within %s", timeout))
 	defer cancel()
-	env := []string{"REQUORUM_MEMBER=" + c.member.Name, "REQUORUM_DATA_DIR=" + c.member.DataDir}
+	env := append(environ.ForMembers(), "REQUORUM_MEMBER="+c.member.Name, "REQUORUM_DATA_DIR="+c.member.DataDir)
 	err = shell.Run(bounded, text, env, log)
 	if cut := context.Cause(bounded); err != nil && cut != nil {
 		advice := "see whether it works by hand"

@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/environ"
 	"github.com/requorum/requorum/internal/sys/shell"
 	"github.com/requorum/requorum/restore"
 )
@@ -96,7 +97,7 @@ func runKubeadm(ctx context.Context, m restore.Member, command string) error {
 
 	ctx, cancel := context.WithTimeoutCause(ctx, kubeadmTimeout, fmt.Errorf("it did not end within %s", kubeadmTimeout))
 	defer cancel()
-	if err := shell.Run(ctx, command, nil, output); err != nil {
+	if err := shell.Run(ctx, command, environ.ForMembers(), output); err != nil {
 		return &restore.HostError{Code: restore.HostCommand, Member: m.Name, Advice: "see whether it works by hand",
 			What: fmt.Sprintf("%s: %v: %s", command, err, strings.Join(shell.Tail(output), "; "))}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/internal/hosts/systemctl"
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/environ"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
@@ -98,6 +99,20 @@ func (v Variables) Beside(getenv func(string) string) Variables {
 	open := maps.Clone(v)
 	maps.DeleteFunc(open, isReplaced)
 	return open
+}
+
+// WithholdSecrets keeps the variables that have the secret of a store, under any name, from etcd and its commands.
+func (c *Config) WithholdSecrets() {
+	for _, store := range c.Stores {
+		switch {
+		case store == nil:
+		case store.S3 != nil:
+			environ.Withhold(store.S3.SecretKey.Reveal())
+			environ.Withhold(store.S3.SessionToken.Reveal())
+		case store.Azure != nil:
+			environ.Withhold(store.Azure.AccountKey.Reveal())
+		}
+	}
 }
 
 // NamedVariables returns the variables of this process that a configuration file names as ${NAME}.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/sys/environ"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
@@ -134,6 +135,7 @@ func (s *site) start() error {
 // shell runs a start command to its end. The command has its own session, so that Ctrl-C does not reach the member.
 func shell(command string) error {
 	cmd := exec.Command("/bin/sh", "-c", command)
+	cmd.Env = environ.ForMembers()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("%s: %w", command, err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/internal/sys/child"
 	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/sys/environ"
 )
 
 // The child process reads commands as JSON from file descriptor 3. It writes one answer to each, in order, as JSON to
@@ -129,7 +130,7 @@ func (p *Process) startProcess() error {
 
 	p.cmd = exec.Command(exe)
 	p.cmd.Args = []string{"requorum-" + childRole, p.options.Name}
-	p.cmd.Env = append(os.Environ(), childVariable+"="+childRole)
+	p.cmd.Env = append(environ.ForMembers(), childVariable+"="+childRole)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	p.cmd.ExtraFiles = []*os.File{commandsR, answersW}
 	p.commands, p.answers = commandsW, json.NewDecoder(answersR)

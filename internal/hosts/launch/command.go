@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/internal/hosts/procs"
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/environ"
 	"github.com/requorum/requorum/internal/sys/shell"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
@@ -81,7 +82,8 @@ func readStart(words []string, plain bool, dataDir string, nameDir DirNamer) (o 
 			}
 		}
 		if !from.Prepared { // another program, such as sudo, may not pass it on
-			env = append(slices.DeleteFunc(os.Environ(), func(e string) bool { return !strings.HasPrefix(e, "ETCD_") }), env...)
+			isOther := func(e string) bool { return !strings.HasPrefix(e, "ETCD_") }
+			env = append(slices.DeleteFunc(environ.ForMembers(), isOther), env...)
 		}
 
 		args := shell.UntilEndOfCommand(words[i+1:])

@@ -94,7 +94,7 @@ func run(ctx context.Context, text string, limit time.Duration) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("it did not end within %s", limit))
 	defer cancel()
-	if err = shell.Run(ctx, text, nil, output); err == nil {
+	if err = shell.Run(ctx, text, os.Environ(), output); err == nil {
 		return nil
 	}
 	if lines := shell.Tail(output); len(lines) > 0 {

@@ -11,7 +11,7 @@ import (
 	"syscall"
 )
 
-// Run runs text with /bin/sh in the root directory, with env in addition to the environment of this process.
+// Run runs text with /bin/sh in the root directory, with env as its whole environment.
 //
 // The command has its own session, so that a server which it starts survives requorum and gets no signals from the
 // terminal. Its output goes to a file, so that such a server does not block the call. If ctx ends first, Run kills the
@@ -20,7 +20,7 @@ func Run(ctx context.Context, text string, env []string, output *os.File) error 
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", text)
 	cmd.Stdout, cmd.Stderr = output, output
 	cmd.Dir = "/"
-	cmd.Env = append(os.Environ(), env...)
+	cmd.Env = env
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	err := cmd.Run()

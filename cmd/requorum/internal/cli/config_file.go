@@ -4,6 +4,7 @@ import (
 	"os"
 
 	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/sys/environ"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
@@ -25,8 +26,14 @@ func (a *App) UseEnvironment(configFile string) {
 		a.PrintNote("warning: %v", err)
 	}
 
-	for name, value := range saved.Beside(os.Getenv) {
-		_ = os.Setenv(name, value) // it fails only for a value with a zero byte, which systemd refuses, too
+	file, unset := config.EnvironmentFile(configFile), saved.Beside(os.Getenv)
+	isUnit := os.Getenv("INVOCATION_ID") != ""
+	for name, value := range saved {
+		_, isUnset := unset[name]
+		isLoadedBySystemd := isUnit && os.Getenv(name) == value
+		if isUnset || isLoadedBySystemd {
+			environ.Load(name, value, file)
+		}
 	}
 }
 

@@ -98,6 +98,7 @@ func (env *Env) loadBy(read func(string, func(string) (string, bool)) (*config.C
 	if err != nil {
 		return nil, err
 	}
+	cfg.WithholdSecrets()
 	env.Sweep(context.Background(), string(cfg.SpoolDir)) // which is a matter of a moment
 	return cfg, nil
 }

@@ -1,0 +1,58 @@
+package environ
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestForMembers(t *testing.T) {
+	const shell, file = "", "/etc/requorum/environment"
+	for _, test := range []struct {
+		name, value, from string
+		isPassed          bool
+	}{
+		{"https_proxy", "http://ann:secret@proxy", shell, false},
+		{"HTTP_PROXY", "http://proxy", file, false},
+		{"AWS_SECRET_ACCESS_KEY", "x", shell, false},
+		{"AZURE_STORAGE_KEY", "x", shell, false},
+		{"NOTIFY_SOCKET", "/run/notify", shell, false},
+		{"BUCKET_SECRET", "of the store", shell, false},
+		{"PAGER_TOKEN", "x", file, false},
+		{"SSL_CERT_FILE", "/ca.pem", file, false},
+		{"ETCD_PASSWORD", "x", file, false},
+		{"SSL_CERT_FILE", "/ca.pem", shell, true},
+		{"NODE", "x", shell, true},
+		{"EMPTY", "", shell, true},
+		{"ETCD_NAME", "m1", shell, true},
+		{"ETCD_NAME", "m1", file, true},
+		{"DOCKER_HOST", "unix:///docker", file, true},
+		{"PATH", "/opt/bin", file, true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			t.Setenv(test.name, test.value)
+			t.Setenv(markPrefix+test.name, "") // so that it is restored
+			if err := os.Unsetenv(markPrefix + test.name); err != nil {
+				t.Fatal(err)
+			}
+
+			if test.from == file {
+				Load(test.name, test.value, file)
+			}
+			Withhold("of the store")
+			Withhold("")
+
+			got := ForMembers()
+			if slices.Contains(got, test.name+"="+test.value) != test.isPassed {
+				t.Errorf("from %q: want passed=%t", test.from, test.isPassed)
+			}
+			if strings.Contains(strings.Join(got, " "), markPrefix) {
+				t.Error("a mark is passed on")
+			}
+			if FileOf(test.name) != test.from {
+				t.Errorf("it is from %q, want %q", FileOf(test.name), test.from)
+			}
+		})
+	}
+}
