@@ -3,6 +3,7 @@ package e2e
 import (
 	"encoding/base64"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -75,4 +76,45 @@ func TestInitHandsOnTheEnvironment(t *testing.T) {
 	if text := string(read(t, filepath.Join(s.dir, "requorum.yaml"))); text != template {
 		t.Errorf("init has changed the configuration:\n%s", text)
 	}
+}
+
+// A password whose special characters are not encoded is named as the mistake, and no part of it is printed.
+func TestMalformedProxy(t *testing.T) {
+	t.Parallel()
+	r := inPrivate(t, `up one 2379; export AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=s AWS_EC2_METADATA_DISABLED=true
+HTTPS_PROXY='http://ann:front@middle#rear@127.0.0.1:1' requorum init dcs --unencrypted \
+	--store 's3://b?endpoint=https://bucket.invalid'`).Exits(t, command.ExitUsage, "%23")
+	if strings.Contains(r.Stdout+r.Stderr, "middle") {
+		t.Errorf("a part of the password is printed:\n%s", r)
+	}
+}
+
+// config check notices a limit on the size of requests as soon as the database exceeds it.
+func TestCheckFindsLimitOfProxy(t *testing.T) {
+	t.Parallel()
+	const limit = 256 << 10
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, s3: true})
+	bucket, err := url.Parse(s.s3.Endpoint)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	forward := httputil.NewSingleHostReverseProxy(bucket)
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ContentLength > limit {
+			_, _ = io.Copy(io.Discard, r.Body)
+			w.WriteHeader(http.StatusRequestEntityTooLarge)
+			return
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	defer proxy.Close()
+	s.throughS3(proxy.URL)
+	s.configure()
+	s.backup()
+	s.run("config", "check").Exits(t, command.ExitOK)
+
+	s.fill(4, limit/2)
+	s.run("backup", "dcs").Exits(t, command.ExitError, "client_max_body_size")
+	s.run("config", "check").Exits(t, command.ExitUsage, "client_max_body_size")
 }

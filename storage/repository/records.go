@@ -298,10 +298,14 @@ func (r *Repository) mark(ctx context.Context, stores []Named, snap catalog.Snap
 		}
 		return nil
 	})
-	if err != nil {
-		return fmt.Errorf("the verdict %q on backup %s could not be recorded, so list and retention do not know it "+
-			"(writing %s needs the right to put): %w",
-			words, snap.ID, key, err)
+	if err == nil {
+		return nil
 	}
-	return nil
+
+	needs := ""
+	if errors.Is(err, storage.ErrDenied) {
+		needs = fmt.Sprintf(" (writing %s needs the right to put)", key)
+	}
+	return fmt.Errorf("the verdict %q on backup %s could not be recorded, so list and retention do not know it%s: %w",
+		words, snap.ID, needs, err)
 }

@@ -214,6 +214,12 @@ func TestMarkForbidden(t *testing.T) {
 	wantError(t, "put refused", r.Mark(t.Context(), snap, true), storage.ErrDenied, "store main", snap.ID,
 		"could not be recorded", "needs the right to put")
 
+	r = open(t, Options{Stores: named(storagetest.Break(inner,
+		storagetest.Faults{Put: refuse("verified-", storage.ErrFull)}))})
+	if err := r.Mark(t.Context(), snap, true); err == nil || strings.Contains(err.Error(), "right to put") {
+		t.Errorf("a full store: %v", err)
+	}
+
 	now := testTime
 	r = open(t, Options{Stores: named(storagetest.Break(inner,
 		storagetest.Faults{Delete: refuse("", storage.ErrDenied)})), Now: func() time.Time {

@@ -20,6 +20,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/requorum/requorum/internal/store/objectlock"
+	"github.com/requorum/requorum/internal/sys/proxy"
 	"github.com/requorum/requorum/internal/sys/shell"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/internal/text/setting"
@@ -211,6 +212,9 @@ func advise(kind, err error) string {
 	if errors.Is(kind, storage.ErrNoCredentials) && shell.SudoUser() != "" {
 		return "sudo drops the variables and profiles of its user: use sudo " +
 			"--preserve-env=AWS_ACCESS_KEY_ID,AWS_SECRET_ACCESS_KEY, or give the machine a role"
+	}
+	if errors.Is(kind, storage.ErrUnreachable) {
+		return cmp.Or(proxy.Advise(err), advice[kind])
 	}
 	return advice[kind]
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
+	"github.com/requorum/requorum/internal/sys/proxy"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 )
@@ -25,6 +26,9 @@ func findForeignAnswer(err error) (answer foreignAnswer, found bool) {
 	}
 	answer = foreignAnswer{failed.Response.Response}
 
+	if answer.StatusCode == http.StatusProxyAuthRequired {
+		return answer, true
+	}
 	if answer.Request != nil && answer.Request.Method == http.MethodHead {
 		return answer, false // the answers of S3 to HEAD have no body either
 	}
@@ -61,7 +65,11 @@ func (a foreignAnswer) explain() (advice string, kind error) {
 		return fmt.Sprintf("a proxy limits the size of requests: allow more than %d MiB, in nginx with "+
 			"client_max_body_size 0", partSize>>20), storage.ErrRefused
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusProxyAuthRequired:
-		return "a proxy or a firewall refuses the request: check its rules and its login", storage.ErrDenied
+		advice = "a proxy or a firewall refuses the request: check its rules and its login"
+		if setting := proxy.SettingFor(a.Request); setting != "" {
+			advice += "; the proxy is " + setting
+		}
+		return advice, storage.ErrDenied
 	case http.StatusBadGateway, http.StatusGatewayTimeout:
 		return "a proxy does not reach the server behind it: check that server", storage.ErrUnreachable
 	case http.StatusServiceUnavailable, http.StatusTooManyRequests:

@@ -25,6 +25,7 @@ func TestForeignAnswers(t *testing.T) {
 		{http.StatusRequestEntityTooLarge, page, storage.ErrRefused, "client_max_body_size"},
 		{http.StatusRequestEntityTooLarge, "", storage.ErrRefused, "client_max_body_size"},
 		{http.StatusForbidden, page, storage.ErrDenied, "proxy"},
+		{http.StatusProxyAuthRequired, "", storage.ErrDenied, "login"},
 		{http.StatusBadGateway, page, storage.ErrUnreachable, "server behind it"},
 		{http.StatusMovedPermanently, page, storage.ErrRefused, "redirects"},
 		{http.StatusNotFound, page, storage.ErrRefused, "endpoint"},

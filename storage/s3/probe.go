@@ -1,18 +1,20 @@
 package s3
 
 import (
+	"bytes"
 	"context"
 	"crypto/md5" //nolint:gosec // what every server verifies
 	"encoding/base64"
 	"errors"
+	"net/http"
 	"path"
-	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/requorum/requorum/internal/store/objectlock"
+	"github.com/requorum/requorum/internal/store/probesize"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -29,13 +31,14 @@ func (s *Store) Probe(ctx context.Context) error {
 	return s.ProbeAt(ctx, u.key)
 }
 
-// ProbeAt returns the error that a Put of a small object would return now. It sends one with a wrong checksum, so that
-// the server checks the rights and the quota, and stores nothing.
+// ProbeAt returns the error that a Put would return now. It sends an object of at most one part with a wrong checksum,
+// so that the server checks the rights, the size and the quota, and stores nothing.
 func (s *Store) ProbeAt(ctx context.Context, key string) error {
 	other := md5.Sum(nil) //nolint:gosec // see the import
+	body := probesize.Body(ctx, partSize)
 	err := s.write(ctx, func() error {
 		_, err := s.client.PutObject(ctx, &s3.PutObjectInput{
-			Bucket: &s.o.Bucket, Key: &key, Body: strings.NewReader(storage.ProbeKey),
+			Bucket: &s.o.Bucket, Key: &key, Body: bytes.NewReader(body),
 			ContentMD5:           aws.String(base64.StdEncoding.EncodeToString(other[:])),
 			ServerSideEncryption: types.ServerSideEncryption(s.o.SSE), SSEKMSKeyId: stringOrNil(s.o.KMSKey),
 		})
@@ -47,7 +50,9 @@ func (s *Store) ProbeAt(ctx context.Context, key string) error {
 		}
 		return s.wrapError(ctx, "put", key, err)
 	})
-	if errors.Is(err, storage.ErrRefused) { // its own word for the wrong checksum
+
+	isTooLarge := status(err) == http.StatusRequestEntityTooLarge || errorCode(err) == "EntityTooLarge"
+	if errors.Is(err, storage.ErrRefused) && !isTooLarge { // its own word for the wrong checksum
 		return nil
 	}
 	return err

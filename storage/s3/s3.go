@@ -31,6 +31,7 @@ import (
 
 	"github.com/requorum/requorum/internal/store/objectlock"
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/proxy"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -205,7 +206,7 @@ func noBucketHosts(endpoint string) bool {
 }
 
 func newTransport(ca string) (*awshttp.BuildableClient, error) {
-	c := awshttp.NewBuildableClient()
+	c := awshttp.NewBuildableClient().WithTransportOptions(proxy.Use)
 	if ca == "" {
 		return c, nil
 	}

@@ -91,11 +91,15 @@ func (o Options) probe(ctx context.Context, cfg *config.Config, known config.Pro
 		return []config.Problem{p}
 	}
 	var probes []config.Probe
+	users := map[string][]clusterProbe{} // by store
 	for _, cl := range cfg.Sorted() {
 		c := clusterProbe{o.Cluster(cl), cfg, cl, o.Warn}
 		probes = append(probes, c.probeHosts, c.ProbeDrills)
 		if !known.Within("clusters."+cl.Name+".tls") && !known.Within("clusters."+cl.Name+".password_file") {
 			probes = append(probes, c.probeEndpoints, c.probeIdentity)
+			for _, store := range cl.Stores {
+				users[store] = append(users[store], c)
+			}
 		}
 	}
 	if !known.Within("spool_dir") {
@@ -103,7 +107,9 @@ func (o Options) probe(ctx context.Context, cfg *config.Config, known config.Pro
 	}
 	for _, st := range cfg.Stores {
 		if st != nil {
-			probes = append(probes, func(ctx context.Context) []config.Problem { return o.probeStore(ctx, cfg, st) })
+			probes = append(probes, func(ctx context.Context) []config.Problem {
+				return o.probeStore(ctx, cfg, st, users[st.Name])
+			})
 		}
 	}
 	return config.RunProbes(ctx, probes...)

@@ -49,6 +49,25 @@ func (c clusterProbe) probeEndpoints(ctx context.Context) []config.Problem {
 	return problems
 }
 
+// measureDatabase returns the bytes of the largest database of the members. It returns 0 if no member answers, which
+// probeEndpoints reports.
+func (c clusterProbe) measureDatabase(ctx context.Context) (largest int64) {
+	if len(c.settings.Endpoints) == 0 {
+		return 0
+	}
+	client, err := c.Connect(nil)
+	if err != nil {
+		return 0
+	}
+	defer client.Close()
+
+	statuses, _ := client.Status(ctx)
+	for _, s := range statuses {
+		largest = max(largest, s.DBSize)
+	}
+	return largest
+}
+
 // probeRoot returns an error if the user may not take a snapshot. It reads only the beginning of one.
 func probeRoot(ctx context.Context, client *cluster.Client, endpoint string) error {
 	stream, err := client.Snapshot(ctx, endpoint, 0)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/store/probesize"
 	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/hang"
@@ -45,8 +46,9 @@ func probeSpool(cfg *config.Config) []config.Problem {
 }
 
 // probeStore returns a problem if a store cannot be listed or written to. Rights for another job than backups are
-// a warning: each role may write the records of its runs.
-func (o Options) probeStore(ctx context.Context, cfg *config.Config, st *config.Store) []config.Problem {
+// a warning: each role may write the records of its runs. users are the clusters whose backups go there.
+func (o Options) probeStore(ctx context.Context, cfg *config.Config, st *config.Store,
+	users []clusterProbe) []config.Problem {
 	problem := func(err error) []config.Problem {
 		p := cfg.At(st.Key())
 		p.What = err.Error()
@@ -55,6 +57,9 @@ func (o Options) probeStore(ctx context.Context, cfg *config.Config, st *config.
 			plain := *e
 			plain.Advice = ""
 			p.What, p.Advice = plain.Error(), e.Advice
+		}
+		if st.File != nil && st.File.Mounted && errors.Is(err, storage.ErrNoBucket) {
+			p.Advice = cmp.Or(p.Advice, "mount its disk")
 		}
 		return []config.Problem{p}
 	}
@@ -68,10 +73,18 @@ func (o Options) probeStore(ctx context.Context, cfg *config.Config, st *config.
 		}
 		break
 	}
+
+	var database int64
 	if st.File != nil {
 		o.warnFleeting(ctx, st)
+	} else {
+		for _, c := range users {
+			database = max(database, c.measureDatabase(ctx))
+		}
 	}
-	if err = storage.Probe(ctx, s); errors.Is(err, storage.ErrDenied) && mayRecord(ctx, cfg, st.Name, s) {
+
+	err = storage.Probe(probesize.With(ctx, database), s)
+	if errors.Is(err, storage.ErrDenied) && mayRecord(ctx, cfg, st.Name, s) {
 		o.Warn("these credentials can write records of runs to store %s, but no backups", st.Name)
 	} else if err != nil {
 		return problem(err)

@@ -14,7 +14,7 @@ func ProbeStores(ctx context.Context, cfg *config.Config) config.Problems {
 
 	var probes []config.Probe
 	for _, st := range cfg.Stores {
-		probes = append(probes, func(ctx context.Context) []config.Problem { return o.probeStore(ctx, cfg, st) })
+		probes = append(probes, func(ctx context.Context) []config.Problem { return o.probeStore(ctx, cfg, st, nil) })
 	}
 	return config.RunProbes(ctx, probes...)
 }

@@ -13,6 +13,7 @@ import (
 	"text/template"
 	"time"
 
+	"github.com/requorum/requorum/internal/sys/proxy"
 	"github.com/requorum/requorum/internal/text/problem"
 )
 
@@ -27,8 +28,12 @@ type poster struct {
 }
 
 func newPoster(address, bearer Secret) poster {
+	transport := &http.Transport{ForceAttemptHTTP2: true, IdleConnTimeout: time.Minute}
+	proxy.Use(transport)
+
 	return poster{url: address, bearer: bearer, client: &http.Client{
-		Timeout: sendTimeout,
+		Transport: transport,
+		Timeout:   sendTimeout,
 		// A redirect would send the message, and the secret URL as referer, to another server.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}

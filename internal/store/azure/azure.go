@@ -27,6 +27,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 
 	"github.com/requorum/requorum/internal/store/paging"
+	"github.com/requorum/requorum/internal/sys/proxy"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 )
@@ -279,7 +280,8 @@ func (s *store) wrapError(ctx context.Context, op, key string, err error) error 
 	case errors.Is(err, http.ErrSchemeMismatch):
 		c = class{storage.ErrUnreachable, "the server speaks plain HTTP there: write the endpoint with http://"}
 	case errors.As(err, new(net.Error)), errors.Is(err, storage.ErrSilent), errors.Is(err, io.ErrUnexpectedEOF):
-		c = class{storage.ErrUnreachable, "check the account or endpoint, the network, the name server and the proxy"}
+		c = class{storage.ErrUnreachable,
+			cmp.Or(proxy.Advise(err), "check the account or endpoint, the network, the name server and the proxy")}
 	}
 	return &storage.Error{Op: op, Store: s.name, Key: key, Kind: c.kind, Err: err, Advice: c.advice}
 }

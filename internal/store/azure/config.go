@@ -21,6 +21,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/proxy"
 	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/storage"
 )
@@ -140,7 +141,7 @@ type tokenError struct{ error }
 const stallAfter = time.Minute
 
 func newTransport(ca string) (*http.Transport, error) {
-	t := &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: stallAfter / 2, MaxIdleConnsPerHost: 16,
+	t := &http.Transport{IdleConnTimeout: stallAfter / 2, MaxIdleConnsPerHost: 16,
 		DisableCompression: true,
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			conn, err := (&net.Dialer{Timeout: answerWithin}).DialContext(ctx, network, address)
@@ -149,6 +150,7 @@ func newTransport(ca string) (*http.Transport, error) {
 			}
 			return watchedConn{conn}, nil
 		}}
+	proxy.Use(t)
 	if ca == "" {
 		return t, nil
 	}

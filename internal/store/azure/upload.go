@@ -18,6 +18,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/blockblob"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/requorum/requorum/internal/store/probesize"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -139,5 +140,5 @@ func (s *store) stage(ctx context.Context, key, id string, block []byte) error {
 
 // Probe sends a block, and does not commit it.
 func (s *store) Probe(ctx context.Context) error {
-	return s.stage(ctx, path.Join(s.prefix, storage.ProbeKey), "AAAA", []byte("probe"))
+	return s.stage(ctx, path.Join(s.prefix, storage.ProbeKey), "AAAA", probesize.Body(ctx, blockSize))
 }

@@ -25,7 +25,7 @@ func firstBackup(ctx context.Context, env *wiring.Env, result initialized, f ini
 	}
 	checked := checkNewConfig(ctx, env)
 	if checked != nil && !errors.Is(checked, errMemberAway) {
-		env.PrintNote("correct %s, then: %s", env.ConfigFile, repeatInit(env.App, result.Cluster, f))
+		env.PrintNote("resolve that, then: %s", repeatInit(env.App, result.Cluster, f))
 		return checked
 	}
 	noteOtherBackups(ctx, env, result.Cluster, f.Stores)
