@@ -72,22 +72,48 @@ func TestServiceBesideHungMount(t *testing.T) {
 	need.Tier(t, need.Nightly)
 	t.Parallel()
 	besideShare(t, `requorum serve >served 2>&1 & service=$!
+fail() { cat served; echo "FAILED: $*"; grep -H . /proc/$service/task/*/wchan; exit 1; }
 count() { find $1 -name 'manifest*' | wc -l; }
 backs_up_to() {
 	before=$(count $1)
 	for i in $(seq 60); do kill -USR1 $service; sleep 2; test $(count $1) -gt $before && return; done
-	cat served; false
+	fail "$1 had $before backups, and has $(count $1)"
 }
 blocked() { grep -l request_wait_answer /proc/$service/task/*/wchan | wc -l; }
-for i in $(seq 600); do grep -q listen served && break; sleep .1; done; backs_up_to export/far
+# A signal wakes a blocked thread, which one look misses until the thread has had its turn on a processor.
+most_blocked() { for i in $(seq 20); do blocked; sleep .1; done | sort -n | tail -1; }
+reload() { kill -HUP $service; sleep 1; backs_up_to near; echo "blocked after a reload: $(blocked)"; }
+
+for i in $(seq 600); do grep -q listen served && break; sleep .1; done
+grep -q listen served || fail "the service does not listen"
+backs_up_to export/far
+
 echo hang >faults
 for i in $(seq 600); do grep -q "$silent" served && break; kill -USR1 $service; sleep 1; done
-first=$(blocked); echo "blocked at first: $first"; test $first -gt 0
-for round in 1 2 3; do kill -HUP $service; sleep 1; backs_up_to near; done
-later=$(blocked); echo "blocked later: $later"; test $later -le $first
+grep -q "$silent" served || fail "the service has not logged: $silent"
+echo "blocked at the first error: $(blocked)"
+
+# A backup that was under way can still close its files, and each of them blocks a thread. The next backup follows that.
+reload; first=$(most_blocked)
+test $first -gt 0 || fail "no thread is blocked in the share"
+reload; reload; reload; later=$(blocked)
+test $later -le $first || fail "$first threads were blocked, and now $later are"
+
 rm faults; backs_up_to export/far
 for i in $(seq 600); do test $(blocked) = 0 && exit; sleep .1; done # a request that gets its answer waits there too
-echo "still blocked: $(blocked)"; false`).Exits(t, command.ExitOK)
+fail "$(blocked) threads are still blocked"`).Exits(t, command.ExitOK)
+}
+
+// A share that stalls and then answers is no reason for a mail: cron's line discards what the backup waits for.
+func TestStallSendsNoMail(t *testing.T) {
+	need.Tier(t, need.Nightly)
+	t.Parallel()
+	besideShare(t, `echo hang >faults
+REQUORUM_DETAIL= requorum backup dcs --refuse-held >discarded 2>mailed & backup=$!
+for i in $(seq 600); do cat discarded mailed | grep -q waiting && break; sleep .1; done
+rm faults; code=0; wait $backup || code=$?
+echo "exit code $code"; tail discarded mailed
+test $code = 0; test ! -s mailed; has discarded "waiting for the file system"`).Exits(t, command.ExitOK)
 }
 
 // A sync that takes longer than the wait for a silent store is waited for, because the mount answers.
@@ -125,6 +151,7 @@ func TestInitMarksStoreOnShare(t *testing.T) {
 cp requorum.yaml before; ends 0 init dcs --store mnt/far --store near; cmp before requorum.yaml
 umount mnt; ends 3 backup; has backup "is the disk mounted"; test -z "$(ls -A mnt)"
 ends 3 status --wait 0; has status "is the disk mounted"
+ends 2 init dcs; has init "mount its disk"; has init "resolve that, then"
 cp -a export/far mnt; mkdir new; cd new; ends 0 config recover dcs --store ../mnt/far; has config "on no separate disk"
 grep mnt/far requorum.yaml; if grep 'mounted: true' requorum.yaml; then false; fi`).Exits(t, command.ExitOK)
 }

@@ -22,9 +22,10 @@ func NewBackupCommand(env *wiring.Env) *cobra.Command {
 	var f wiring.TakeFlags
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use:        "backup [CLUSTER]",
-		SuggestFor: []string{"snapshot", "save"},
-		Short:      "Take one backup now",
+		Use:         "backup [CLUSTER]",
+		SuggestFor:  []string{"snapshot", "save"},
+		Short:       "Take one backup now",
+		Annotations: map[string]string{cli.ForCron: "yes"},
 		Long: `Takes a snapshot from a healthy member, checks all of it, and stores it compressed and, if configured,
 encrypted. The backup is listed only after the store has confirmed that it is complete.
 

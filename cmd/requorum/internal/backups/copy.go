@@ -23,8 +23,9 @@ func NewCopyCommand(env *wiring.Env) *cobra.Command {
 	var to string
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use:   "copy [CLUSTER] --to STORE",
-		Short: "Copy all backups to another store",
+		Use:         "copy [CLUSTER] --to STORE",
+		Short:       "Copy all backups to another store",
+		Annotations: map[string]string{cli.ForCron: "yes"},
 		Long: `Copies the backups that STORE lacks, and checks them on the way. It does not decrypt them. A protected
 backup is protected in STORE too. After an interruption, the same command continues.`,
 		Args: env.ExactArgs("CLUSTER"),

@@ -31,9 +31,10 @@ func NewExpireCommand(env *wiring.Env) *cobra.Command {
 	from := wiring.SourceFlags{IsWriter: true}
 	var f expireFlags
 	cmd := &cobra.Command{
-		Use:        "expire [CLUSTER]",
-		SuggestFor: []string{"prune", "forget", "gc"},
-		Short:      "Delete old backups, as the retention asks",
+		Use:         "expire [CLUSTER]",
+		SuggestFor:  []string{"prune", "forget", "gc"},
+		Short:       "Delete old backups, as the retention asks",
+		Annotations: map[string]string{cli.ForCron: "yes"},
 		Long: `Marks the backups that the cluster's retention does not keep, and deletes those that were marked
 retention.delete_after ago, in each store by itself. "requorum list" shows the date, and "requorum keep"
 keeps a backup. It also removes incomplete uploads. If a store cannot be listed, it deletes nothing.
@@ -82,9 +83,9 @@ func runExpire(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, n
 	policy, configured := t.Cluster.Policy()
 	switch {
 	case !configured && t.IsByFlags():
-		printRoutine(env.App, "without --keep, every backup of %s is kept", t.Cluster.Name)
+		env.PrintRoutine("without --keep, every backup of %s is kept", t.Cluster.Name)
 	case !configured:
-		printRoutine(env.App, "cluster %s has no retention: every backup is kept", t.Cluster.Name)
+		env.PrintRoutine("cluster %s has no retention: every backup is kept", t.Cluster.Name)
 	}
 	if f.atOnce {
 		o.DeleteAfter = 0
@@ -124,7 +125,7 @@ func showExpiry(t *wiring.Target, report expiry.Report) error {
 		return err
 	}
 	if len(marked) > 0 {
-		printRoutine(t.App, "marked for deletion: %s; to keep one: %s", catalog.Count(len(marked), "backup"),
+		t.PrintRoutine("marked for deletion: %s; to keep one: %s", catalog.Count(len(marked), "backup"),
 			t.Mention("keep", t.Cluster.Name, "ID"))
 	}
 	for _, what := range report.Unusual {
@@ -135,32 +136,24 @@ func showExpiry(t *wiring.Target, report expiry.Report) error {
 		verb = "would sweep"
 	}
 	for _, s := range report.Swept {
-		printRoutine(t.App, "%s %s in %s, %s", verb, s.Key, s.Store, catalog.Size(s.Bytes))
+		t.PrintRoutine("%s %s in %s, %s", verb, s.Key, s.Store, catalog.Size(s.Bytes))
 	}
 	for _, c := range report.Changes {
 		done := fmt.Sprintf("%d deleted, %d joined", c.Deleted, c.Joined)
 		if report.DryRun {
 			done = fmt.Sprintf("%d would be deleted", c.Old)
 		}
-		printRoutine(t.App, "captured changes in %s: %s, %s", c.Store, catalog.Count(c.Objects, "object"),
+		t.PrintRoutine("captured changes in %s: %s, %s", c.Store, catalog.Count(c.Objects, "object"),
 			state.JoinNotes(done, c.Note))
 	}
 	for _, r := range report.Records {
 		if r.Error != "" {
 			t.PrintNote("%s", describeRecords(r, report.DryRun))
 		} else {
-			printRoutine(t.App, "%s", describeRecords(r, report.DryRun))
+			t.PrintRoutine("%s", describeRecords(r, report.DryRun))
 		}
 	}
 	return nil
-}
-
-// printRoutine writes a note that needs no attention to stdout, because cron mails all that goes to stderr. JSON has
-// these facts in its fields.
-func printRoutine(a *cli.App, format string, args ...any) {
-	if !a.Quiet && !a.JSON() {
-		fmt.Fprintf(a.Prose(a.Out), format+"\n", args...)
-	}
 }
 
 const verdictMarked = "marked"

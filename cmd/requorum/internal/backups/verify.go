@@ -31,8 +31,9 @@ func NewVerifyCommand(env *wiring.Env) *cobra.Command {
 	var from wiring.SourceFlags
 	var f verifyFlags
 	cmd := &cobra.Command{
-		Use:   "verify [CLUSTER] [ID]",
-		Short: "Download a backup and check it; --deep also starts etcd on it",
+		Use:         "verify [CLUSTER] [ID]",
+		Short:       "Download a backup and check it; --deep also starts etcd on it",
+		Annotations: map[string]string{cli.ForCron: "yes"},
 		Long: `Downloads a backup (default the newest) from every store that has it, and checks its checksum, its database
 and its HashKV. The result is stored beside the backup. A damaged backup does not count for the retention,
 and a restore does not choose it. Without the private key, only the checksum of the encrypted file is
@@ -167,7 +168,7 @@ func verifyScope(t *wiring.Target, snap catalog.Snapshot, deep bool) backup.Scop
 	case deep:
 		return backup.ScopeDeep
 	case snap.Encrypted && t.Cluster.IdentityFile == "":
-		printRoutine(t.App, "%s: encrypted, and there is no identity_file: only the stored bytes are compared", snap.ID)
+		t.PrintRoutine("%s: encrypted, and there is no identity_file: only the stored bytes are compared", snap.ID)
 		return backup.ScopeStored
 	}
 	return backup.ScopeFull

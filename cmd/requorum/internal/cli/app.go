@@ -47,6 +47,8 @@ type App struct {
 	// ListStored returns the clusters in the stores that the flags of a command name.
 	ListStored func(*cobra.Command) ([]string, error)
 
+	mayBeMailed bool // the command is [ForCron], and stderr is no terminal
+
 	root      *cobra.Command
 	inherited map[string][]advice.Flag // by the verb of a suggested command; nil before UseFlags
 
@@ -82,6 +84,7 @@ func (a *App) begin(cmd *cobra.Command, args []string) error {
 	}
 	a.readVariables(cmd)
 	a.Flags, a.Named = cmd.Flags(), namedCluster(cmd)
+	a.mayBeMailed = cmd.Annotations[ForCron] != "" && !IsTerminal(safetext.Raw(a.Err))
 	a.startReporter()
 	return a.rejectClusterAsPrefix(cmd, args)
 }

@@ -23,6 +23,26 @@ func (a *App) PrintNote(format string, args ...any) {
 	}
 }
 
+// PrintRoutine writes a note that needs no attention to stdout, because cron mails all that goes to stderr. JSON has
+// these facts in its fields.
+func (a *App) PrintRoutine(format string, args ...any) {
+	if !a.Quiet && !a.JSON() {
+		fmt.Fprintf(a.Prose(a.Out), format+"\n", args...)
+	}
+}
+
+// ForCron is the annotation of a command that cron runs. Its stdout is text for people, which cron's line discards.
+const ForCron = "for-cron"
+
+// PrintWait names what the command waits for. A wait is no failure, so it is routine where cron would mail it.
+func (a *App) PrintWait(text string) {
+	if a.mayBeMailed && !a.IsDetailed() {
+		a.PrintRoutine("%s", text)
+		return
+	}
+	a.PrintNote("%s", text)
+}
+
 // PrintError writes an error for people, also with --quiet.
 func (a *App) PrintError(err error) {
 	fmt.Fprintf(a.Prose(a.Err), "requorum: %s\n", a.describeError(err))

@@ -17,7 +17,7 @@ func (env *Env) ShowNotice(kind notice.Kind, text string) {
 	}
 
 	if kind == notice.Waiting {
-		env.PrintNote("%s", text)
+		env.PrintWait(text)
 	} else {
 		env.Log().Warn(text)
 	}
