@@ -11,7 +11,7 @@ func TestStartedEtcdLacksOwnVariables(t *testing.T) {
 	t.Parallel()
 	inPrivate(t, `up one 2379; etcd=$!; $init
 printf 'HTTPS_PROXY=http://ann:hidden@127.0.0.1:1\nTOKEN=hidden\nDOCKER_HOST=kept\n' >requorum.environment
-sed -i 's|^stores:|&\n  unused: {s3: {bucket: b, endpoint: "http://127.0.0.1:1", access_key: a, secret_key: "${S3}"}}|' \
+sed -i 's|^stores:|&\n  idle: {s3: {bucket: b, endpoint: "http://127.0.0.1:1", access_key: a, secret_key: "${S3}"}}|' \
 	requorum.yaml
 kill -9 $etcd; wait $etcd || true
 env -u HTTPS_PROXY -u https_proxy -u DOCKER_HOST http_proxy=http://hidden.invalid AWS_SECRET_ACCESS_KEY=hidden \
