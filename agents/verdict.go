@@ -38,6 +38,11 @@ type Verdict struct {
 	// WritableSeconds is the time from healthy etcd until the programs' primary was first seen to accept writes. It is
 	// nil if that is unknown, or if the programs have no such primary.
 	WritableSeconds *float64 `json:"writable_seconds,omitempty"`
+	// WritableOn names that primary, or is "".
+	WritableOn string `json:"-"`
+	// APISeconds is the time from healthy etcd until an API server of Kubernetes was first seen to work. It is nil if
+	// that is unknown, and without a restore.
+	APISeconds *float64 `json:"api_seconds,omitempty"`
 }
 
 // Check is one piece of evidence.

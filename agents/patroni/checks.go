@@ -117,7 +117,8 @@ func (p *proof) checkAgents(s *sample) result {
 		} else if w.Unlocked {
 			wrong.add("%s sees no leader", who)
 		}
-		if w.Failsafe {
+		// A replica reports the mode for a ttl after the primary's last call. The primary ends it when it reaches etcd.
+		if w.Failsafe && w.Role != "replica" {
 			wrong.add("%s runs in failsafe mode", who)
 		}
 		if paused := s.scope.config.isPaused(); w.Pause != paused {

@@ -74,7 +74,7 @@ func versionsOn(disks []disk) (all []version) {
 // askVersions returns the settings that the nodes of a baseline still remember.
 func (a *Scope) askVersions(ctx context.Context, known baseline) []version {
 	return slices.DeleteFunc(askAll(a.rest, func(e *endpoint) (v version) {
-		if n := known.node(e.base); n.URL != "" && known.Remembers {
+		if n := known.node(e.base); n.URL != "" && known.Remembers && !n.Forgot {
 			v = version{e.base, a.client.tryGet(ctx, e, "/config"), time.Unix(n.Seen, 0)}
 		}
 		return v

@@ -9,7 +9,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/requorum/requorum/agents"
@@ -52,6 +51,8 @@ type nodeState struct {
 	Led string `json:"led,omitempty"`
 	// Seen is when the node last saw etcd, in unix seconds. It is 0 if the node lost etcd long before the others did.
 	Seen int64 `json:"seen,omitempty"`
+	// Forgot is the result of [status.hasForgotten].
+	Forgot bool `json:"forgot,omitempty"`
 	// Failsafe reports that failsafe mode is active: all nodes have accepted the primary since etcd was lost.
 	Failsafe bool `json:"failsafe,omitempty"`
 	// HandedOver reports that the node is not the last primary, although it may look so: it has accepted another one in
@@ -185,36 +186,25 @@ func (w answer) label() string {
 // labelUnregistered returns the label of a node that has not confirmed its name. hold.Replaced stores this form.
 func labelUnregistered(name, url string) string { return name + " (" + url + ")" }
 
-// askScopeInfo asks all agents at once for what they know of the scope, and merges their answers.
-func (a *Scope) askScopeInfo(ctx context.Context) scopeInfo {
-	all := scopeInfo{members: map[string]string{}}
-	for _, t := range askAll(a.rest, func(e *endpoint) scopeInfo { return a.client.scopeInfo(ctx, e) }) {
-		if t.then.Timeline > all.then.Timeline {
-			all.then, all.leads, all.history = t.then, t.leads, t.history
-		}
-		maps.Copy(all.members, t.members)
-		if all.config == nil {
-			all.config = t.config
-		}
-	}
-	return all
-}
-
 // ask asks all agents at once for their status.
 func (a *Scope) ask(ctx context.Context) []answer {
-	return removeDuplicates(ctx, askAll(a.rest, func(e *endpoint) answer {
-		patience := a.client.patience
-		if slices.Contains(a.hurried, e.base) {
-			patience = a.client.tryPatience / 2
-		}
-		ctx, cancel := context.WithTimeout(ctx, patience)
-		defer cancel()
-		s, err := a.client.status(ctx, e)
-		if err == nil && s.Patroni.Scope != "" && !a.hasName(s.Patroni.Scope) {
-			s, err = status{}, fmt.Errorf("%s answers for scope %s, not for %s: check rest", e.base, s.Patroni.Scope, a.dir)
-		}
-		return answer{endpoint: e, status: s, name: s.Patroni.Name, expected: a.names[e.base], err: err}
-	}))
+	return removeDuplicates(ctx, askAll(a.rest, func(e *endpoint) answer { return a.askOne(ctx, e) }))
+}
+
+// askOne asks one agent for its status.
+func (a *Scope) askOne(ctx context.Context, e *endpoint) answer {
+	patience := a.client.patience
+	if slices.Contains(a.hurried, e.base) {
+		patience = a.client.tryPatience / 2
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+
+	s, err := a.client.status(ctx, e)
+	if err == nil && s.Patroni.Scope != "" && !a.hasName(s.Patroni.Scope) {
+		s, err = status{}, fmt.Errorf("%s answers for scope %s, not for %s: check rest", e.base, s.Patroni.Scope, a.dir)
+	}
+	return answer{endpoint: e, status: s, name: s.Patroni.Name, expected: a.names[e.base], err: err}
 }
 
 // hasName reports whether agents of this scope report this name. The agents of a Citus group report the name of the
@@ -311,7 +301,7 @@ func (b baseline) lostWitness(answers []answer) bool {
 // hasOtherSettings reports whether a node that answers has other settings than the plan was told.
 func (a *Scope) hasOtherSettings(ctx context.Context, known baseline, answers []answer) bool {
 	return known.Settings != "" && slices.ContainsFunc(askAll(answers, func(w answer) (config []byte) {
-		if w.err == nil {
+		if w.err == nil && !w.hasForgotten(known.TTL) {
 			config = a.client.tryGet(ctx, w.endpoint, "/config")
 		}
 		return config
@@ -326,11 +316,7 @@ func (a *Scope) findNodes(ctx context.Context, s *scope, marks []mark, since tim
 	if len(a.rest) == 0 {
 		a = a.withAgentsOf(baseline{Asked: slices.Sorted(maps.Values(s.registered()))})
 	}
-	var wait sync.WaitGroup
-	var now scopeInfo
-	wait.Go(func() { now = a.askScopeInfo(ctx) })
-	answers = a.ask(ctx)
-	wait.Wait()
+	answers, now := a.askWithScopeInfo(ctx, s.config.ttl())
 	known = baseline{Holds: true, Then: s.lastPromotion(), Remembers: now.config != nil, TTL: s.config.ttl(),
 		Keyless: s.config == nil, Settings: digestOf(now.config), Names: map[string]string{}, Marks: marks}
 	settings := s.config
@@ -389,6 +375,7 @@ func (b *baseline) addAnswers(answers []answer, leader string, served bool) (mis
 		} else {
 			earlier := one
 			one = w.nodeState(cmp.Or(w.knownName(), earlier.Name))
+			one.Forgot = w.hasForgotten(b.TTL)
 			// If a node lost etcd a ttl before the others did, they may have replaced it.
 			if w.DCSLastSeen+int64(b.TTL.Seconds()) >= lost {
 				one.Seen, one.Led = w.DCSLastSeen, cmp.Or(w.whyPrimary(w.DCSLastSeen), earlier.Led)

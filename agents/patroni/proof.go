@@ -16,8 +16,8 @@ import (
 // are at least loop_wait apart, and in every sample between:
 //
 //   - RECONNECTED: the leader is registered anew under its member's lease. As many members as configured are registered
-//     anew and running. Every agent sees etcd since it opened, without failsafe mode, and is paused only if config says
-//     so. The system identifier is the restored one.
+//     anew and running. Every agent sees etcd since it opened, and is paused only if config says so. No primary is in
+//     failsafe mode. The system identifier is the restored one.
 //   - CONVERGED: exactly one agent has the lock and runs a primary: the one in the leader key. Every other agent
 //     streams, or gets its WAL from the archive if its tags say so. Timelines are equal, the WAL advances on every
 //     replica, and no failover is requested.
@@ -205,6 +205,7 @@ type proof struct {
 	unasked  []string            // and those of which only the name is known
 	written  map[int64]nodeState // by timeline, the furthest answer of a primary
 	writable *float64            // seconds from healthy etcd since which a primary accepts writes, nil if unknown
+	writer   string              // that primary
 }
 
 // addSample compares a sample with those before.
@@ -266,7 +267,7 @@ func (p *proof) addSample(s *sample, err error) {
 
 // verdict returns what the samples prove so far.
 func (p *proof) verdict() (v agents.Verdict) {
-	v = agents.Verdict{Verdict: agents.NotBack, WritableSeconds: p.writable}
+	v = agents.Verdict{Verdict: agents.NotBack, WritableSeconds: p.writable, WritableOn: p.writer}
 	for _, r := range p.results {
 		if r.follows { // another check has the cause
 			continue

@@ -523,3 +523,20 @@ func TestRestoreNamesIgnoredSlots(t *testing.T) {
 		}
 	}
 }
+
+// A replica reports failsafe mode for a ttl after the primary has reached etcd again. The proof does not wait for that.
+func TestFailsafeOfReplicaIsNotAwaited(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3, "4.1.4")
+	l.do(func() { l.nodes[1].extra = `,"failsafe_mode_is_active":true` })
+	a := l.agent(Options{})
+	p := &proof{Scope: a, done: l.restored()}
+
+	s, err := a.takeSample(t.Context(), p.done)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r := p.checkAgents(s); !r.ok || !s.names["db2"].Failsafe {
+		t.Errorf("got %+v", r)
+	}
+}

@@ -120,6 +120,8 @@ type status struct {
 		Scope   string `json:"scope"`
 		Name    string `json:"name"` // newer 3.x and 4.x
 	} `json:"patroni"`
+
+	answeredAt time.Time // by the node's clock; zero if unknown
 }
 
 // A stream is a row of pg_stat_replication.
@@ -156,11 +158,11 @@ func isVersionBelow(version string, than ...int) bool {
 
 // status asks an agent for its status. Any other answer is an error, because another program may listen there.
 func (c *client) status(ctx context.Context, e *endpoint) (status, error) {
-	code, body, err := c.get(ctx, e, "/patroni")
+	r, err := c.get(ctx, e, "/patroni")
 	if err != nil {
 		return status{}, err
 	}
-	switch code {
+	switch code := r.code; code {
 	case http.StatusOK:
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return status{}, fmt.Errorf("GET %s/patroni: %d: the REST API wants other credentials: see username and "+
@@ -168,8 +170,8 @@ func (c *client) status(ctx context.Context, e *endpoint) (status, error) {
 	default:
 		return status{}, fmt.Errorf("GET %s/patroni: %d: is this Patroni's REST API?", e.base, code)
 	}
-	var s status
-	if err := json.Unmarshal(body, &s); err != nil || s.State == "" {
+	s := status{answeredAt: r.date}
+	if err := json.Unmarshal(r.body, &s); err != nil || s.State == "" {
 		return status{}, fmt.Errorf("GET %s/patroni: %w: is this Patroni's REST API?", e.base,
 			cmp.Or(err, errors.New("no state in the answer")))
 	}
@@ -186,8 +188,9 @@ type scopeInfo struct {
 	members map[string]string // the base URLs of their REST APIs by name
 }
 
-// scopeInfo asks an agent for what it knows of its scope.
-func (c *client) scopeInfo(ctx context.Context, e *endpoint) (t scopeInfo) {
+// scopeInfo asks an agent for what it knows of its scope. hasForgotten is called before the first question that can
+// need etcd; see [status.hasForgotten].
+func (c *client) scopeInfo(ctx context.Context, e *endpoint, hasForgotten func() bool) (t scopeInfo) {
 	t.members = map[string]string{}
 	take := func(name, api string) {
 		if base := baseOf(api); name != "" && base != "" {
@@ -199,6 +202,10 @@ func (c *client) scopeInfo(ctx context.Context, e *endpoint) (t scopeInfo) {
 	for name, api := range failsafe {
 		take(name, api)
 	}
+	if hasForgotten() {
+		return t
+	}
+
 	config := c.tryGet(ctx, e, "/config")
 	if len(parseConfig(config)) == 0 { // and it would not answer what follows either
 		return t
@@ -225,24 +232,31 @@ func (c *client) scopeInfo(ctx context.Context, e *endpoint) (t scopeInfo) {
 func (c *client) tryGet(ctx context.Context, e *endpoint, path string) []byte {
 	ctx, cancel := context.WithTimeout(ctx, c.tryPatience)
 	defer cancel()
-	if code, body, err := c.get(ctx, e, path); err == nil && code == http.StatusOK {
-		return body
+	if r, err := c.get(ctx, e, path); err == nil && r.code == http.StatusOK {
+		return r.body
 	}
 	return nil
 }
 
 // isOK asks one of the health checks that answer only with a status code.
 func (c *client) isOK(ctx context.Context, e *endpoint, path string) (bool, error) {
-	code, _, err := c.get(ctx, e, path)
-	return code == http.StatusOK, err
+	r, err := c.get(ctx, e, path)
+	return r.code == http.StatusOK, err
 }
 
-func (c *client) get(ctx context.Context, e *endpoint, path string) (int, []byte, error) {
+// A reply is the response to one request.
+type reply struct {
+	code int
+	body []byte
+	date time.Time // by the server's clock; zero if it has sent none
+}
+
+func (c *client) get(ctx context.Context, e *endpoint, path string) (reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.patience)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, e.base+path, nil)
 	if err != nil {
-		return 0, nil, err
+		return reply{}, err
 	}
 	if c.username != "" && (e.configured || c.hasCA && req.URL.Scheme == "https") {
 		req.SetBasicAuth(c.username, c.password)
@@ -255,14 +269,15 @@ func (c *client) get(ctx context.Context, e *endpoint, path string) (int, []byte
 		err = fmt.Errorf("%w: %s", err, adviseCA)
 	}
 	if err != nil {
-		return 0, nil, err
+		return reply{}, err
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
 	if err != nil {
-		return 0, nil, fmt.Errorf("GET %s%s: %w", e.base, path, err)
+		return reply{}, fmt.Errorf("GET %s%s: %w", e.base, path, err)
 	}
-	return resp.StatusCode, body, nil
+	date, _ := http.ParseTime(resp.Header.Get("Date")) // the zero time if this fails
+	return reply{code: resp.StatusCode, body: body, date: date}, nil
 }
 
 // isUntrusted reports whether a server has answered with the certificate of an unknown authority.

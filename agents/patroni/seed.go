@@ -55,7 +55,8 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 		known := baseline{Remembers: true}
 		for _, w := range answers {
 			if w.err == nil {
-				known.Agents = append(known.Agents, nodeState{URL: w.base, Seen: w.DCSLastSeen})
+				known.Agents = append(known.Agents,
+					nodeState{URL: w.base, Seen: w.DCSLastSeen, Forgot: w.hasForgotten(defaultTTL)})
 			}
 		}
 		versions := a.askVersions(ctx, known)

@@ -40,9 +40,17 @@ func (p *proof) noteWritable(s *sample) {
 			!s.scope.config.parameters().isOn("default_transaction_read_only")
 	}
 	silent := func(w answer) bool { return w.err != nil || w.lock.err != nil }
-	if writable := slices.ContainsFunc(s.answers, writes); writable && p.writable == nil {
+
+	primary := slices.IndexFunc(s.answers, writes)
+	if primary < 0 {
+		if !slices.ContainsFunc(s.answers, silent) {
+			p.writable, p.writer = nil, ""
+		}
+		return
+	}
+
+	p.writer = s.answers[primary].label()
+	if p.writable == nil {
 		p.writable = new(max(0, s.at.Sub(p.done.HealthyAt).Seconds()))
-	} else if !writable && !slices.ContainsFunc(s.answers, silent) {
-		p.writable = nil
 	}
 }

@@ -58,7 +58,7 @@ func TestWritableSeconds(t *testing.T) {
 // The time is that of the present primary, and an agent that does not answer does not change it.
 func TestWritableSince(t *testing.T) {
 	begun := time.Now()
-	leads := answer{status: status{Role: "primary", State: "running"}}
+	leads := answer{endpoint: &endpoint{}, name: "db1", status: status{Role: "primary", State: "running"}}
 	silent := answer{err: errors.New("no answer")}
 	p := &proof{done: agents.Restored{HealthyAt: begun}}
 	for i, look := range []struct {
@@ -71,6 +71,9 @@ func TestWritableSince(t *testing.T) {
 			answers: []answer{look.answer}})
 		if got := p.writable; look.want == 0 && got != nil || look.want != 0 && (got == nil || *got != look.want) {
 			t.Errorf("after look %d: %v, want %v", i, got, look.want)
+		}
+		if (p.writer == "db1") != (look.want != 0) {
+			t.Errorf("after look %d, %q accepts writes", i, p.writer)
 		}
 	}
 }
