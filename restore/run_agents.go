@@ -118,14 +118,20 @@ func (x *execution) askAgents(ctx context.Context) error {
 	return nil
 }
 
-// reportWaiting returns a function that shows a person why a verdict is not final.
+// reportWaiting returns a function that shows a person when clients can work, and why a verdict is not final.
 func (x *execution) reportWaiting() func(agents.Verdict) {
+	configured := x.roster.agentsOf(x.plan)
+	watch := watcher{say: x.Progress.Say, now: x.Now, since: x.healthyAt, brief: len(configured) > fewAgents+1}
+	explain := watch.report
 	if n := x.narrator(); n != nil {
-		return n.Waiting
+		explain = n.Waiting
 	}
-	watch := watcher{say: x.Progress.Say, now: x.Now, since: x.healthyAt,
-		brief: len(x.roster.agentsOf(x.plan)) > fewAgents+1}
-	return watch.report
+
+	usable := usableReporter{say: x.Progress.Say, hasSeveral: len(x.roster.heldAgents(x.plan)) > 1}
+	return func(v agents.Verdict) {
+		usable.report(v)
+		explain(v)
+	}
 }
 
 // noteLateSettings adds a note if the operator gives settings to a resumed run that has planned with others.

@@ -2,13 +2,83 @@ package restore
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/k8s/roles"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
+
+// resumeControlPlanes starts what was stopped together with etcd.
+func (x *execution) resumeControlPlanes(ctx context.Context) (detail string, err error) {
+	if x.staysDown {
+		return "", nil
+	}
+
+	freed, err := x.freeLeases(ctx)
+	if err != nil { // they end by themselves
+		x.Log.Warn("the controllers wait until their restored Leases end", "error", err)
+	}
+	if len(freed) > 0 {
+		detail = "freed the Lease of " + strings.Join(freed, ", ")
+	}
+	return detail, x.applyAll(ctx, ActResume)
+}
+
+// A leaseFreer is an agent whose programs wait for the end of restored Leases.
+type leaseFreer interface {
+	// FreeLeases deletes the Leases that no program can hold, and returns their programs, also after an error.
+	FreeLeases(context.Context, agents.Restored, roles.Halt) ([]string, error)
+}
+
+// freeLeases lets the agents delete restored Leases, while the control planes are still stopped.
+func (x *execution) freeLeases(ctx context.Context) (freed []string, err error) {
+	isNewCluster := x.plan.Prepared != nil && x.plan.Replace == nil && x.servesClients(x.plan)
+	knowsAllMembers := x.fleet.size() == len(x.Members)
+	if !isNewCluster || !knowsAllMembers {
+		return nil, nil
+	}
+
+	c, err := x.Connect(clientURLs(x.targets()))
+	if err != nil {
+		return nil, fmt.Errorf("connect to cluster %s: %w", x.Cluster, err)
+	}
+	defer func() { _ = c.Close() }() // only reads and confirmed writes
+	done := agents.Restored{Revision: x.plan.Prepared.Revision, Live: c, Change: changeWith(c)}
+
+	for _, configured := range x.Agents {
+		freer, canFree := configured.Agent.(leaseFreer)
+		if !canFree {
+			continue
+		}
+
+		programs, err := freer.FreeLeases(ctx, done, x.describeHalt(ctx))
+		if freed = append(freed, programs...); err != nil {
+			return freed, err
+		}
+	}
+	return freed, nil
+}
+
+// describeHalt asks the hosts which programs are stopped now. On a host that does not answer, none is.
+func (x *execution) describeHalt(ctx context.Context) roles.Halt {
+	halt := roles.Halt{Stopped: map[string][]string{},
+		Fenced: fencedMachines(x.Members, x.plan.memberNames(), x.answers.Fenced)}
+	for _, m := range slices.Concat(x.Members, x.APIServers) {
+		halt.Machines = append(halt.Machines, m.Name)
+	}
+
+	states, _ := inspectControlPlaneOn(ctx, x.targets())
+	for member, s := range states {
+		for _, program := range s.Halted {
+			halt.Stopped[program] = append(halt.Stopped[program], member, s.Host)
+		}
+	}
+	return halt
+}
 
 // skipUninstalled returns the agents to wait for, and the verdicts on the others. On new machines, the installer of a
 // control plane runs after the restore of its external etcd, so no API server can return before.

@@ -310,9 +310,16 @@ func (x reporter) addTimes(r *Report) {
 	if s := p.step(StepAgents); s != nil && !s.Done.IsZero() {
 		r.RTOSeconds = total(s.Done)
 	}
+
+	// If an earlier attempt had opened the cluster, it is unknown when clients began to work.
+	if s := p.step(StepStart); x.resumed && s != nil && !s.Done.IsZero() && s.Done.Before(x.begun) {
+		return
+	}
 	if after, known := x.writable(); known {
-		seconds := total(x.healthyAt.Add(after))
-		r.WritableSeconds = &seconds
+		r.WritableSeconds = new(total(x.healthyAt.Add(after)))
+	}
+	if after, known := x.apiAnswers(); known {
+		r.APISeconds = new(total(x.healthyAt.Add(after)))
 	}
 }
 
@@ -330,30 +337,36 @@ func (c Candidate) isAheadOf(s Source) bool {
 	return lineage.Log{Term: c.Term, Index: c.Index}.Compare(lineage.Log{Term: s.Term, Index: s.Index}) > 0
 }
 
-// writable returns how long after etcd was healthy the last of the agents' primaries accepted writes. known is false if
-// there is none, if an agent of the same kind does not know, or if an earlier attempt had opened the cluster: then
-// it is unknown when the writes began.
+// writable returns how long after etcd was healthy the last of the agents' primaries accepted writes.
 func (x reporter) writable() (after time.Duration, known bool) {
-	if s := x.plan.step(StepStart); x.resumed && s != nil && !s.Done.IsZero() && s.Done.Before(x.begun) {
-		return 0, false
-	}
+	return x.findLatest(func(v agents.Verdict) *float64 { return v.WritableSeconds })
+}
+
+// apiAnswers returns how long after etcd was healthy the last control plane had a working API server.
+func (x reporter) apiAnswers() (after time.Duration, known bool) {
+	return x.findLatest(func(v agents.Verdict) *float64 { return v.APISeconds })
+}
+
+// findLatest returns the largest of one of the verdicts' times. known is false if no agent has that time, or if another
+// agent of the same kind lacks it.
+func (x reporter) findLatest(secondsOf func(agents.Verdict) *float64) (after time.Duration, known bool) {
 	kinds := map[string]string{}
 	for _, a := range x.roster.agentsOf(x.plan) {
 		kinds[a.Name] = a.Kind
 	}
-	withPrimary := map[string]bool{}
+	withTime := map[string]bool{}
 	for _, v := range x.verdicts {
-		if v.WritableSeconds != nil {
-			withPrimary[kinds[v.Name]] = true
-			after = max(after, clock.Seconds(*v.WritableSeconds))
+		if secondsOf(v) != nil {
+			withTime[kinds[v.Name]] = true
+			after = max(after, clock.Seconds(*secondsOf(v)))
 		}
 	}
 	for _, v := range x.verdicts {
-		if withPrimary[kinds[v.Name]] && v.WritableSeconds == nil {
+		if withTime[kinds[v.Name]] && secondsOf(v) == nil {
 			return 0, false
 		}
 	}
-	return after, len(withPrimary) > 0
+	return after, len(withTime) > 0
 }
 
 // describeWatches returns the note about watches, if the run has opened a cluster for clients.

@@ -131,14 +131,6 @@ func (x restarter) noteUnstarted() {
 	}
 }
 
-// resumeControlPlanes starts what was stopped together with etcd.
-func (x *execution) resumeControlPlanes(ctx context.Context) error {
-	if x.staysDown {
-		return nil
-	}
-	return x.applyAll(ctx, ActResume)
-}
-
 // adviseHeldStart returns how to start a cluster with agents on its old data dirs.
 func (r *call) adviseHeldStart() string {
 	return "do not start it by hand, or with --without-hold, because any node could be promoted. This starts it safely: " +

@@ -163,7 +163,7 @@ var (
 		kind:    StepResume,
 		does:    "give the Kubernetes control planes back that were stopped with etcd",
 		planned: (*call).stopsControlPlane,
-		run:     withoutDetail((*execution).resumeControlPlanes),
+		run:     (*execution).resumeControlPlanes,
 	}
 	agentsStep = stepDefinition{
 		kind:    StepAgents,

@@ -267,6 +267,8 @@ type State struct {
 	Answer   *HostAnswer    `json:"answer,omitempty"` // with Ask, if etcd runs
 	Turn     turns.Stage    `json:"turn,omitempty"`   // with Turn
 	Peers    *peers.View    `json:"peers,omitempty"`  // with Peers, if etcd runs
+	// Halted are, with ControlPlane, the programs whose manifests are held, and that have no process. Host is set, too.
+	Halted []string `json:"halted,omitempty"`
 	// These two contain private keys, and are only set on request.
 	File         *files.File   `json:"file,omitempty"`
 	ControlPlane *kubeadm.Host `json:"control_plane,omitempty"`

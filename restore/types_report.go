@@ -31,15 +31,18 @@ type Report struct {
 	HealthySeconds float64         `json:"healthy_seconds"` // from the command's start to etcd proven, without Waiting
 	// WritableSeconds is the time from the command's start until every primary accepts writes, without Waiting. It is
 	// nil if that is unknown.
-	WritableSeconds *float64         `json:"writable_seconds,omitempty"`
-	Waiting         Waiting          `json:"waiting"`
-	Stages          []ReportStage    `json:"stages"`
-	Members         []ReportMember   `json:"members"`
-	Proof           []Check          `json:"proof"`
-	Agents          []agents.Verdict `json:"agents"`
-	Backup          string           `json:"backup,omitempty"` // id of the new line's first one
-	Without         []string         `json:"without,omitempty"`
-	Discarded       *Discards        `json:"discarded,omitempty"`
+	WritableSeconds *float64 `json:"writable_seconds,omitempty"`
+	// APISeconds is the same until the Kubernetes API answers.
+	APISeconds *float64 `json:"api_seconds,omitempty"`
+
+	Waiting   Waiting          `json:"waiting"`
+	Stages    []ReportStage    `json:"stages"`
+	Members   []ReportMember   `json:"members"`
+	Proof     []Check          `json:"proof"`
+	Agents    []agents.Verdict `json:"agents"`
+	Backup    string           `json:"backup,omitempty"` // id of the new line's first one
+	Without   []string         `json:"without,omitempty"`
+	Discarded *Discards        `json:"discarded,omitempty"`
 	// Gone has the names and addresses of the machines that --gone has given up, by their members.
 	Gone map[string][]string `json:"gone,omitempty"`
 	// Unrecorded is why [ProveHostless] has written nothing to the stores, or "".

@@ -36,6 +36,7 @@ type Options struct {
 type Agent struct {
 	servers, leases string // where registrations and Lease objects are
 	pods            string // begins the keys of the API servers' pods
+	systemPods      string // where the pods of kube-system are
 	nodes           float64
 	poll            time.Duration
 }
@@ -67,7 +68,7 @@ func New(opt Options) (*Agent, error) {
 			opt.Prefix, opt.Nodes)
 	}
 	return &Agent{servers: prefix + kube.Registrations, leases: prefix + "leases/", pods: prefix + kube.APIServerPods,
-		nodes: opt.Nodes, poll: opt.Poll}, nil
+		systemPods: prefix + "pods/kube-system/", nodes: opt.Nodes, poll: opt.Poll}, nil
 }
 
 // Select implements [agents.Selector]: Lease objects have no lease of etcd.

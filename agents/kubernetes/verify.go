@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -28,7 +29,8 @@ const (
 //
 //   - RECONNECTED: every API server of the backup has registered anew and renewed its registration. Every lease that
 //     was being renewed in the backup has been renewed again, of the nodes at least the configured share. Deleted
-//     leases do not count. A released lease is not renewed. Every further etcd of the API servers serves.
+//     leases do not count, but controller manager and scheduler must create theirs again. A released lease is not
+//     renewed. Every further etcd of the API servers serves.
 //   - UNKNOWN: some Lease objects cannot be read, or a further etcd cannot be asked, and everything else is proven.
 //   - NOT BACK: something is missing at the deadline of ctx. The checks name it.
 //
@@ -80,6 +82,7 @@ type proof struct {
 	now     *state             // from the last successful read, or nil
 	first   map[string]float64 // when a check became true, for as long as it stays so
 	trouble error              // the error of the last read
+	api     *float64           // see [agents.Verdict].APISeconds
 
 	overrides []overrideState
 }
@@ -127,11 +130,33 @@ func (p *proof) readState(deadline context.Context) {
 	maps.DeleteFunc(p.want.Servers, func(address string, _ int64) bool { return isLeftOut(address) })
 	maps.DeleteFunc(p.want.Leases, func(name string, _ knownLease) bool { return isLeftOut(s.leases[name].machine) })
 	p.now, p.trouble = &s, nil
+
+	if p.api == nil && p.done.Revision > 0 && p.hasWorkingAPI() {
+		p.api = new(max(0, time.Since(p.done.HealthyAt).Seconds()))
+	}
+}
+
+// hasWorkingAPI reports whether an API server has worked since the restore. A server registers only when it is ready.
+// Where none registers, a renewed lease shows that one serves.
+func (p *proof) hasWorkingAPI() bool {
+	if slices.ContainsFunc(p.overrides, overrideState.isDown) {
+		return false
+	}
+	if len(p.want.Servers) == 0 && p.anyRenewed() {
+		return true
+	}
+
+	for _, registration := range p.now.servers {
+		if _, isAnew := p.done.Anew(registration); isAnew {
+			return true
+		}
+	}
+	return false
 }
 
 // verdict returns the verdict on the last state. settled reports that no later state can change it.
 func (p *proof) verdict(last bool) (v agents.Verdict, settled bool) {
-	v = agents.Verdict{Verdict: agents.Reconnected, OK: true}
+	v = agents.Verdict{Verdict: agents.Reconnected, OK: true, APISeconds: p.api}
 	if p.now == nil {
 		v.Verdict, v.OK = agents.NotBack, false
 		v.Checks = []agents.Check{{Name: "etcd answers", Detail: p.trouble.Error()}}
@@ -142,6 +167,9 @@ func (p *proof) verdict(last bool) (v agents.Verdict, settled bool) {
 		nodes.check("node heartbeats renewed", p.nodes))
 	for i := range v.Checks {
 		c := &v.Checks[i]
+		if last { // a final verdict needs all of its details
+			c.Short = ""
+		}
 		v.OK = v.OK && c.OK
 		if c.OK {
 			if _, since := p.first[c.Name]; !since {
@@ -194,7 +222,7 @@ func (p *proof) checkServers(last bool) []agents.Check {
 		return nil
 	}
 	want = max(1, want)
-	var back, not []string
+	var back, not, unrenewed []string
 	for _, address := range slices.Sorted(maps.Keys(p.now.servers)) {
 		k := p.now.servers[address]
 		was := p.want.Servers[address]
@@ -203,6 +231,7 @@ func (p *proof) checkServers(last bool) []agents.Check {
 			not = append(not, fmt.Sprintf("%s (%s)", address, why))
 		case k.ModRevision <= max(was, k.CreateRevision) && !p.isBrief(last):
 			not = append(not, fmt.Sprintf("%s (registered, and not yet seen renewing that)", address))
+			unrenewed = append(unrenewed, address)
 		default:
 			back = append(back, address)
 		}
@@ -214,6 +243,9 @@ func (p *proof) checkServers(last bool) []agents.Check {
 	}
 	c := agents.Check{Name: "API servers registered anew", OK: len(back) >= want}
 	c.Detail = describeCount(len(back), want, back, not)
+	if !c.OK && len(unrenewed) == len(not) && len(not) > 0 {
+		c.Short = "the next registration of the API server at " + firstNames(unrenewed) + ", which is due every 10 s"
+	}
 	return []agents.Check{c}
 }
 
@@ -228,6 +260,8 @@ func (p *proof) sortLeases(last bool) (leases, nodes holders, unread unreadableL
 			of = &nodes
 		}
 		switch {
+		case !there && p.done.Revision > 0 && slices.Contains(controllers, name): // see [Agent.FreeLeases]
+			of.await(name, "nobody has created it again")
 		case !there:
 			of.gone = append(of.gone, name)
 		case now.err != nil || was.Unread != "":
@@ -241,9 +275,9 @@ func (p *proof) sortLeases(last bool) (leases, nodes holders, unread unreadableL
 			of.back = append(of.back, replacements[0].label()+" (instead of "+name+")")
 			replacements = replacements[1:]
 		case now.Holder == "":
-			of.not = append(of.not, fmt.Sprintf("%s (released, nobody holds it)", name))
+			of.await(name, "released, nobody holds it")
 		default:
-			of.not = append(of.not, fmt.Sprintf("%s (last held by %s)", name, was.Holder))
+			of.await(name, "last held by "+was.Holder)
 		}
 	}
 	return leases, nodes, unread
@@ -293,7 +327,16 @@ func (l lease) label() string {
 }
 
 // holders are the leases of one kind, by their state after the restore.
-type holders struct{ back, not, gone []string }
+type holders struct {
+	back, not, gone []string
+	awaited         []string // the bare names of not
+}
+
+// await adds a lease that is not renewed.
+func (h *holders) await(name, why string) {
+	h.not = append(h.not, fmt.Sprintf("%s (%s)", name, why))
+	h.awaited = append(h.awaited, path.Base(name))
+}
 
 // check returns the check of these leases, or nil if no lease was expected.
 func (h holders) check(name string, share float64) []agents.Check {
@@ -303,6 +346,9 @@ func (h holders) check(name string, share float64) []agents.Check {
 	}
 	enough := int(math.Ceil(share*float64(want) - 1e-9))
 	c := agents.Check{Name: name, OK: len(h.back) >= enough, Detail: describeCount(len(h.back), want, h.back, h.not)}
+	if !c.OK {
+		c.Short = "the renewal of the Lease of " + firstNames(h.awaited)
+	}
 	if enough < want {
 		c.Detail += fmt.Sprintf("; %d are enough", enough)
 	}

@@ -77,7 +77,8 @@ func TestLostDataDir(t *testing.T) {
 			t.Fatalf("check advises no restore:\n%s", check)
 		}
 		r, _ := n.timeRepair(t, "requorum "+advice+" --yes")
-		r.Exits(t, command.ExitOK, agents.Reconnected)
+		r.Exits(t, command.ExitOK, agents.Reconnected, "freed the Lease of kube-controller-manager, kube-scheduler",
+			"the Kubernetes API answers; the checks continue", "the Kubernetes API answers after")
 		l.scale(t, 2)
 	})
 	t.Run("etcdutl", func(t *testing.T) {

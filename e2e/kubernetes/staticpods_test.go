@@ -141,3 +141,29 @@ func TestAPIServerKeepsRunning(t *testing.T) {
 		t.Error("the API server was restarted")
 	}
 }
+
+// With another label, the controller manager is not stopped, so its Lease stays. That of the scheduler is created anew.
+func TestLeaseOfRunningControllerStays(t *testing.T) {
+	need.Tier(t, need.Nightly)
+	t.Parallel()
+	l, n := newBackedUpLab(t, 1)
+	const manifest = manifests + "/kube-controller-manager.yaml"
+	n.write(t, manifest, strings.NewReplacer("component: kube-controller-manager", "component: elsewhere",
+		"- kube-controller-manager\n", "- kube-controller-manager\n    - --v=1\n").Replace(n.sh(t, "cat "+manifest)))
+	n.await(t, "grep -q -e --v=1 /proc/$(pidof kube-controller-manager)/cmdline")
+
+	uidOf := func(lease string) string {
+		return n.kubectl(t, "get", "lease", "-n", "kube-system", lease, "-o", "jsonpath={.metadata.uid}")
+	}
+	manager, scheduler := uidOf("kube-controller-manager"), uidOf("kube-scheduler")
+	r := n.run(t, "bash", "-ec", restoreHealthy)
+	t.Log(r.Exits(t, command.ExitOK, agents.Reconnected))
+
+	if uidOf("kube-controller-manager") != manager {
+		t.Error("the Lease of a controller manager that was not stopped was deleted")
+	}
+	if uidOf("kube-scheduler") == scheduler {
+		t.Error("the stopped scheduler has had to wait for its old Lease")
+	}
+	l.scale(t, 2)
+}

@@ -144,7 +144,7 @@ func TestDefaultOutput(t *testing.T) {
 	l.demoted("a")
 	r := command.Run(t, command.Options{Dir: l.dir, Env: []string{"REQUORUM_DETAIL="}}, l.program, "restore", "dcs", "-y")
 	r.Exits(t, command.ExitOK, ": a was the primary, and will be again.\n",
-		": a accepts writes; replicated to b, c; no loss detected\n")
+		"PostgreSQL accepts writes on a; the checks continue\n", ": a accepts writes; replicated to b, c; no loss detected\n")
 	if strings.Count(r.Stdout+r.Stderr, "\n") >= 20 {
 		t.Errorf("with the question, these are more than 20 lines:\n%s", r)
 	}

@@ -40,7 +40,12 @@ func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore
 		return restore.State{}, err
 	}
 	if req.ControlPlane {
-		return restore.State{ControlPlane: inspectControlPlane(p.member.Service, p.state)}, nil
+		s := restore.State{ControlPlane: inspectControlPlane(p.member.Service, p.state)}
+		if pod, isStatic := p.service().(staticPod); isStatic {
+			s.Host, _ = os.Hostname() // then it matches no machine
+			s.Halted = pod.findHalted()
+		}
+		return s, nil
 	}
 	if req.Turn {
 		return restore.State{Turn: p.inspectTurn(ctx)}, nil

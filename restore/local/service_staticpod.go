@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -39,12 +40,12 @@ const (
 	// podTimeout is how long a pod may take to end: the kubelet checks every 20 s if it gets no notification, and
 	// grants 30 s.
 	podTimeout = 2 * time.Minute
-	// resumeTimeout is how long to wait for kube-apiserver before the programs that need it are started.
+	// resumeTimeout is how long to wait for kube-apiserver to listen.
 	resumeTimeout = time.Minute
 	podPoll       = 200 * time.Millisecond
 )
 
-// companions are the programs of a control plane that must not see etcd change, in the order in which they come back.
+// companions are the programs of a control plane that must not see etcd change. The API server is the first.
 var companions = []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"}
 
 func (s staticPod) heldPath(manifest string) string {
@@ -256,30 +257,49 @@ func (s staticPod) stop(ctx context.Context) error {
 	return s.awaitEnd(ctx)
 }
 
-// heldCompanions returns the original paths of the control plane's moved manifests, in the order in which they return.
-func (s staticPod) heldCompanions() ([]string, error) {
+// heldCompanions returns the moved manifests other than the member's own, by their original paths.
+func (s staticPod) heldCompanions() (map[string]staticpod.Pod, error) {
 	files, err := filepath.Glob(filepath.Join(globQuote(s.state), "*"+staticpod.HeldSuffix))
 	if err != nil {
 		return nil, err
 	}
-	order := map[string]int{}
-	var found []string
+	found := map[string]staticpod.Pod{}
 	for _, file := range files {
 		path := filepath.Join(filepath.Dir(s.manifest), strings.TrimSuffix(filepath.Base(file), staticpod.HeldSuffix))
 		if path == s.manifest {
 			continue
 		}
-		p, err := staticpod.Read(file)
-		if err != nil {
+		if found[path], err = staticpod.Read(file); err != nil {
 			return nil, err
 		}
-		if order[path] = slices.Index(companions, p.Program()); order[path] < 0 {
-			order[path] = len(companions) // a copy of etcd's manifest, when etcd runs already
-		}
-		found = append(found, path)
 	}
-	slices.SortFunc(found, func(a, b string) int { return order[a] - order[b] })
 	return found, nil
+}
+
+// findHalted returns the programs of the control plane that are held, and have no process in the host's network, with
+// any arguments. It leaves out what is unknown.
+func (s staticPod) findHalted() (halted []string) {
+	held, _ := s.heldCompanions()
+	for path, pod := range held {
+		program := pod.Program()
+		_, err := os.Lstat(path)
+		if !isMissing(err) || !slices.Contains(companions, program) {
+			continue
+		}
+
+		running, err := procs.FindPrograms(func(argv []string) string {
+			if filepath.Base(argv[0]) == program || pod.IsFirstContainer(argv) {
+				return "is " + program
+			}
+			return ""
+		})
+		isHere := func(p restore.Process) bool { return !procs.HasOtherNamespace(p.PID, "net") }
+		if err == nil && !slices.ContainsFunc(running, isHere) {
+			halted = append(halted, program)
+		}
+	}
+	slices.Sort(halted)
+	return halted
 }
 
 // allow starts etcd again if the old data dir is in place, after a rollback. A new member waits for its start. If there
@@ -299,24 +319,21 @@ func (s staticPod) allow() error {
 	return s.moveBack(s.manifest)
 }
 
-// resume starts the control plane again: kube-apiserver, and the others as soon as it listens.
+// resume starts all programs of the control plane together, as a boot does. A copy of etcd's manifest stays held,
+// because the kubelet would replace the running etcd with it.
 func (s staticPod) resume(ctx context.Context) error {
 	held, err := s.heldCompanions()
 	if err != nil {
 		return err
 	}
-	for _, manifest := range held {
-		server, err := staticpod.Read(s.heldPath(manifest))
-		if err != nil {
-			return err
-		}
-		if err := s.start(ctx, manifest); err != nil {
-			return err
-		}
-		if server.Program() == companions[0] {
-			if err := s.awaitAPIServer(ctx, server); err != nil {
-				return err
-			}
+	maps.DeleteFunc(held, func(_ string, p staticpod.Pod) bool { return s.isCopy(p) })
+
+	if err := s.start(ctx, slices.Sorted(maps.Keys(held))...); err != nil {
+		return err
+	}
+	for _, pod := range held {
+		if pod.Program() == companions[0] {
+			return s.awaitAPIServer(ctx, pod)
 		}
 	}
 	return nil
@@ -360,8 +377,8 @@ func (s staticPod) forecast(context.Context) (o launch.Forecast) {
 	}
 	for _, m := range clients {
 		if other, err := staticpod.Read(m); err == nil && s.isCopy(other) {
-			o.AddWarning("service", "%s runs the same etcd as %s: move it out of this directory, because the kubelet "+
-				"runs every file there", m, s.manifest)
+			o.AddWarning("service", "%s runs the same etcd as %s, because the kubelet runs every file there: a restore "+
+				"moves it to %s, and does not bring it back", m, s.manifest, s.heldPath(m))
 		}
 	}
 	for _, m := range append(clients, s.manifest) {

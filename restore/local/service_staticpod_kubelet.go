@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -91,11 +92,9 @@ func (s staticPod) heldProcesses(ports []restore.Port) ([]restore.Process, error
 	if err != nil {
 		return nil, err
 	}
-	var pods []staticpod.Pod
-	for _, h := range append(held, s.manifest) {
-		if p, err := staticpod.Read(s.heldPath(h)); err == nil {
-			pods = append(pods, p)
-		}
+	pods := slices.Collect(maps.Values(held))
+	if p, err := staticpod.Read(s.heldPath(s.manifest)); err == nil {
+		pods = append(pods, p)
 	}
 	found, err := findPods(pods...)
 	return slices.DeleteFunc(found, func(p restore.Process) bool {
@@ -118,27 +117,62 @@ func findPods(pods ...staticpod.Pod) ([]restore.Process, error) {
 	return slices.DeleteFunc(found, func(p restore.Process) bool { return procs.HasOtherNamespace(p.PID, "net") }), err
 }
 
-// start moves a manifest back, and restarts the kubelet if the pod does not start. The kubelet delays a container that
-// has crashed by up to five minutes, also if its manifest was away, and forgets that only by a restart. Running
-// containers are not affected. Without the systemd unit, the pod starts when the delay ends.
-func (s staticPod) start(ctx context.Context, manifest string) error {
-	if err := s.moveBack(manifest); err != nil {
-		return err
-	}
-	p, err := staticpod.Read(manifest)
-	if err != nil || !s.controlKubelet(ctx, "is-active") {
-		return err
-	}
-	for begun := time.Now(); time.Since(begun) < startPatience; {
-		if runs, err := s.runs(p); runs || err != nil {
+// start moves manifests back, and makes the kubelet start their pods.
+func (s staticPod) start(ctx context.Context, manifests ...string) error {
+	var pods []staticpod.Pod
+	for _, manifest := range manifests {
+		if err := s.moveBack(manifest); err != nil {
 			return err
+		}
+		p, err := staticpod.Read(manifest)
+		if err != nil {
+			return err
+		}
+		pods = append(pods, p)
+	}
+	return s.hurryKubelet(ctx, podLogs, pods)
+}
+
+// hurryKubelet restarts the kubelet if a pod does not start. The kubelet delays a container that has crashed by up to
+// five minutes, also if its manifest was away, and forgets that only by a restart. So it gets no time for a container
+// whose logs show a crash. Running containers are not affected. Without the systemd unit, the pod starts when the delay
+// ends.
+func (s staticPod) hurryKubelet(ctx context.Context, logs string, pods []staticpod.Pod) error {
+	if len(pods) == 0 || !s.controlKubelet(ctx, "is-active") {
+		return nil
+	}
+	hasCrashed := func(p staticpod.Pod) bool {
+		starts, _ := findNewestLog(p, logs)
+		return starts > 1
+	}
+
+	for begun := time.Now(); ; {
+		waiting, err := s.findWaiting(pods)
+		if len(waiting) == 0 || err != nil {
+			return err
+		}
+		if slices.ContainsFunc(waiting, hasCrashed) || time.Since(begun) >= startPatience {
+			s.controlKubelet(ctx, "restart")
+			return context.Cause(ctx)
 		}
 		if err := clock.Sleep(ctx, podPoll); err != nil {
 			return err
 		}
 	}
-	s.controlKubelet(ctx, "restart")
-	return context.Cause(ctx)
+}
+
+// findWaiting returns the pods that have no process.
+func (s staticPod) findWaiting(pods []staticpod.Pod) (waiting []staticpod.Pod, _ error) {
+	for _, p := range pods {
+		runs, err := s.runs(p)
+		if err != nil {
+			return nil, err
+		}
+		if !runs {
+			waiting = append(waiting, p)
+		}
+	}
+	return waiting, nil
 }
 
 // controlKubelet reports whether a command of systemctl succeeds for the kubelet's unit.
@@ -173,10 +207,16 @@ func (s staticPod) countExits(ctx context.Context, logs string) (exits int, log 
 	return exits, log
 }
 
-// findNewestLog returns how often the pod's etcd was started, and its last log below logs, or "".
+// findNewestLog returns how often the pod's etcd, or else its first container, was started, and its last log below
+// logs, or "".
 func findNewestLog(p staticpod.Pod, logs string) (starts int, log string) {
+	if len(p.Spec.Containers) == 0 {
+		return 0, ""
+	}
+	container := cmp.Or(p.Etcd(), &p.Spec.Containers[0])
+
 	dir := filepath.Join(logs, cmp.Or(p.Metadata.Namespace, "default")+"_"+p.Metadata.Name)
-	files, _ := filepath.Glob(filepath.Join(globQuote(dir)+"-*", globQuote(p.Etcd().Name), "*.log")) // it is quoted
+	files, _ := filepath.Glob(filepath.Join(globQuote(dir)+"-*", globQuote(container.Name), "*.log")) // it is quoted
 	var newest time.Time
 	for _, file := range files {
 		restarts, err := strconv.Atoi(strings.TrimSuffix(filepath.Base(file), ".log"))

@@ -5,6 +5,7 @@ package local
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
@@ -14,6 +15,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest/need"
@@ -203,8 +205,8 @@ func TestManifestsMove(t *testing.T) {
 	})
 }
 
-// The kubelet runs every file in its directory, so a copy of etcd's manifest is taken away and brought back like the
-// others. etcd's manifest comes back at the start even if etcd runs already.
+// The kubelet runs every file in its directory, so a copy of etcd's manifest is taken away, and stays away.
+// etcd's manifest comes back at the start even if etcd runs already.
 func TestCopyOfManifest(t *testing.T) {
 	r, dir, files := newPods(t)
 	files["etcd.yaml.bak"] = strings.ReplaceAll(etcdManifest, "/data/etcd", r.member.DataDir)
@@ -217,7 +219,8 @@ func TestCopyOfManifest(t *testing.T) {
 	}
 	problems := staticPod{p, r.member.Service.StaticPod}.forecast(t.Context()).Problems
 	if !slices.ContainsFunc(problems, func(p restore.Problem) bool {
-		return p.Warn && strings.Contains(p.Detail, "etcd.yaml.bak runs the same etcd")
+		return p.Warn && strings.Contains(p.Detail, "etcd.yaml.bak runs the same etcd") &&
+			strings.Contains(p.Detail, r.pod().heldPath("etcd.yaml.bak"))
 	}) {
 		t.Errorf("nobody is warned of the copy: %+v", problems)
 	}
@@ -232,7 +235,32 @@ func TestCopyOfManifest(t *testing.T) {
 	r.must(restore.ActStart)
 	expect(t, "started", dir, files, clients...)
 	r.must(restore.ActResume)
-	expect(t, "resumed", dir, files)
+	expect(t, "resumed", dir, files, "etcd.yaml.bak")
+	if kept, err := os.ReadFile(r.pod().heldPath("etcd.yaml.bak")); string(kept) != files["etcd.yaml.bak"] {
+		t.Errorf("the copy is lost: %v", err)
+	}
+}
+
+// A program counts as halted only while its manifest is away, and no process has its name.
+func TestHaltedPrograms(t *testing.T) {
+	r, dir, files := newPods(t)
+	expectHalted := func(when string, want ...string) {
+		t.Helper()
+		if got := r.pod().findHalted(); !slices.Equal(got, want) {
+			t.Errorf("%s: %v are halted, want %v", when, got, want)
+		}
+	}
+	expectHalted("before the stop")
+
+	r.must(restore.ActLock, restore.ActInhibit, restore.ActStop)
+	expectHalted("after the stop", companions...)
+
+	runAs(t, t.TempDir(), "kube-controller-manager")
+	const scheduler = "kube-scheduler.yaml"
+	if err := os.WriteFile(filepath.Join(dir, scheduler), []byte(files[scheduler]), 0o640); err != nil {
+		t.Fatal(err)
+	}
+	expectHalted("after starts by others", "kube-apiserver")
 }
 
 // useDatabase starts a process that has the member's database open, like its etcd, until the test ends.
@@ -350,6 +378,31 @@ func TestKubeletIsRestartedOnlyForADelayedPod(t *testing.T) {
 			t.Errorf("after the start of %s, the kubelet was restarted: %v", name, err == nil)
 		}
 	}
+}
+
+// The kubelet gets no time for a container that has crashed before. It is restarted once for all pods.
+func TestKubeletIsRestartedAtOnceAfterACrash(t *testing.T) {
+	r, _, _ := newPods(t)
+	restarts := filepath.Join(t.TempDir(), "restarts")
+	fakeProgram(t, "systemctl", `case "$*" in *"restart kubelet") echo >>`+restarts+";; esac")
+	r.must(restore.ActLock, restore.ActInhibit)
+	held, err := r.pod().heldCompanions()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	logs := t.TempDir()
+	dir := filepath.Join(logs, "default_kube-scheduler-cp1_e948", "kube-scheduler")
+	if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(dir+"/1.log", []byte("lost"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) { // its clock advances only in a wait
+		begun := time.Now()
+		err := r.pod().hurryKubelet(t.Context(), logs, slices.Collect(maps.Values(held)))
+		if lines, _ := os.ReadFile(restarts); err != nil || len(lines) != 1 || time.Since(begun) > 0 {
+			t.Errorf("%d restarts after a wait of %s: %v", len(lines), time.Since(begun), err)
+		}
+	})
 }
 
 func TestPodExits(t *testing.T) {

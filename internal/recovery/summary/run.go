@@ -52,7 +52,7 @@ func (w *Writer) Waiting(v agents.Verdict) {
 	if len(failed) == 0 {
 		return
 	}
-	reason := cmp.Or(failed[0].Detail, safetext.Unproven(failed[0].Name, ""))
+	reason := cmp.Or(failed[0].Short, failed[0].Detail, safetext.Unproven(failed[0].Name, ""))
 	text := fmt.Sprintf("  waiting for %s: %s", title(v.Name), reason)
 	w.waiting.Lock()
 	defer w.waiting.Unlock()

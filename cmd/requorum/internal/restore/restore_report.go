@@ -170,5 +170,8 @@ func (w reportWriter) times() {
 	if w.WritableSeconds != nil {
 		writable = fmt.Sprintf("; the primary accepts writes after %.1f s", *w.WritableSeconds)
 	}
+	if w.APISeconds != nil {
+		writable += fmt.Sprintf("; the Kubernetes API answers after %.1f s", *w.APISeconds)
+	}
 	w.line("  RTO      %.1f s; etcd proven after %.1f s%s%s", w.RTOSeconds, w.HealthySeconds, writable, w.Waiting)
 }
