@@ -226,7 +226,7 @@ func (c *Client) call(
 	if err == nil {
 		if err = f(ctx); err != nil && isTokenRejected(err) && c.options.Username != "" {
 			e.token.set("")
-			if err = c.authenticate(ctx, e); err == nil {
+			if err = c.logIn(ctx, e); err == nil {
 				err = f(ctx)
 			}
 		}
@@ -269,6 +269,14 @@ func (c *Client) authenticate(ctx context.Context, e *endpoint) error {
 	if c.options.Username == "" || e.token.isSet() {
 		return nil
 	}
+	if shared, isShared := ctx.Value(loginsKey{}).(*logins); isShared {
+		return shared.authenticate(ctx, c, e)
+	}
+	return c.logIn(ctx, e)
+}
+
+// logIn gets a new token for e.
+func (c *Client) logIn(ctx context.Context, e *endpoint) error {
 	answer, err := pb.NewAuthClient(e.conn).Authenticate(forQuorum(ctx), &pb.AuthenticateRequest{
 		Name: c.options.Username, Password: c.options.Password,
 	})
@@ -302,6 +310,12 @@ func (t *token) disable() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.value, t.disabled = "", true
+}
+
+func (t *token) get() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.value
 }
 
 func (t *token) isSet() bool {

@@ -4,9 +4,11 @@ package check
 import (
 	"context"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/k8s/distribution"
@@ -53,11 +55,32 @@ type Target struct {
 	Settles    bool // missed writes that the cluster has are recorded as present; otherwise nothing is written
 	// Repair adds what only a repair knows to the facts. With it, the hosts are also read while no member is stopped.
 	Repair func(*diagnosis.Facts)
+	// Preview gets what is known before a step that can take long. It can be nil.
+	Preview func(Preview)
+}
+
+// A Preview is what a check knows so far. It has no verdict.
+type Preview struct {
+	*Result // with the members; if AwaitsAgents, with all but the agents
+	// AwaitsAgents reports that only the renewals of the agents are missing.
+	AwaitsAgents bool
+}
+
+// previewAgents passes all that was found to Preview. It leaves c as it is.
+func (t Target) previewAgents(c *Result) {
+	if t.Preview == nil {
+		return
+	}
+	early := *c
+	early.found, early.Problems = slices.Clone(c.found), nil
+	early.finish(t.Command)
+	t.Preview(Preview{Result: &early, AwaitsAgents: true})
 }
 
 // Run checks members, backups and agents. It watches the agents for at most wait; 0 leaves them out. The only error is
 // that of ctx.
 func Run(ctx context.Context, t Target, wait time.Duration) (*Result, error) {
+	ctx = cluster.WithSharedLogins(ctx)
 	c := &Result{Cluster: t.Name, Serving: health.ServingUnknown, Members: []Member{}, Agents: []agents.Verdict{},
 		Problems: []Entry{}}
 	c.Facts.Cluster = t.Name
@@ -73,6 +96,7 @@ func Run(ctx context.Context, t Target, wait time.Duration) (*Result, error) {
 		c.addUnseen("etcd itself", ", because the configuration has no endpoints")
 	case wait <= 0 || t.Agents == nil:
 	case serving:
+		t.previewAgents(c)
 		t.checkAgents(ctx, c, wait)
 	default:
 		c.add(health.NewFinding(problem.Unknown, health.Agents,

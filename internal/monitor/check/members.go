@@ -45,6 +45,9 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 	if asking.Wait(); err != nil {
 		return false // interrupted
 	}
+	if t.Preview != nil && o.Healthy < o.Voters { // the causes can take long to find
+		t.Preview(Preview{Result: &Result{Members: listMembers(o), Serving: o.Serving()}})
+	}
 	isStopped := func(m health.Member) bool { return m.Proves == cluster.AnswerNothingListens }
 	if t.Repair == nil && (o.Serving() != health.ServingYes || slices.ContainsFunc(o.Members, isStopped)) {
 		c.hosts = t.askHosts(ctx)
@@ -62,16 +65,21 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 				"add the client URL of every member to endpoints"))
 		}
 	}
-	for _, m := range o.Members {
-		c.Members = append(c.Members, Member{Name: m.Name, Endpoint: m.Endpoint, Healthy: m.Healthy, Leader: m.Leader,
-			Learner: m.Learner, Version: m.Version, Revision: m.Revision, DBBytes: m.DBBytes, Error: m.Error})
-	}
+	c.Members = append(c.Members, listMembers(o)...)
 	c.observed, c.Serving, c.Facts = o, o.Serving(), o.Facts(t.Name)
 	c.Facts.Kubernetes = t.Kubernetes
 	if n := o.Unaskable(); n > 0 {
 		c.addUnseen(fmt.Sprintf("%d of %d voting members", n, o.Voters), ", which listen only on their own machines")
 	}
 	return o.Healthy > 0
+}
+
+func listMembers(o health.Observation) (members []Member) {
+	for _, m := range o.Members {
+		members = append(members, Member{Name: m.Name, Endpoint: m.Endpoint, Healthy: m.Healthy, Leader: m.Leader,
+			Learner: m.Learner, Version: m.Version, Revision: m.Revision, DBBytes: m.DBBytes, Error: m.Error})
+	}
+	return members
 }
 
 // addUnusableLogin adds that no member can be asked, because of a file of the login.

@@ -62,8 +62,10 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 	if wait < 0 {
 		return cli.Usage("--wait %s: it cannot be negative", wait)
 	}
+	var preview func(check.Preview)
 	if cli.IsTerminal(safetext.Raw(env.Out)) { // a monitoring system reads the first line, also of both streams
 		wiring.SayAsking(t)
+		preview = func(p check.Preview) { showPreview(env.App, p, wait) }
 	} else {
 		ctx = notice.Without(ctx, notice.Waiting)
 	}
@@ -71,7 +73,9 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 	defer end()
 	wiring.AskAhead(ctx, t)
 	wiring.DetectCapture(ctx, t)
-	c, err := check.Run(ctx, t.CheckTarget(), wait)
+	target := t.CheckTarget()
+	target.Preview = preview
+	c, err := check.Run(ctx, target, wait)
 	if err != nil {
 		return err
 	}
@@ -106,9 +110,23 @@ func completeAdvice(t *wiring.Target, problems []check.Entry) {
 	}
 }
 
-// showCheck prints a result. hasTimer means that a problem would report an old answer about readiness.
-func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
-	members := check.DescribeMembers(c.Members, c.Serving)
+// showPreview prints what is known so far, beside the progress. The advice comes with the result.
+func showPreview(a *cli.App, p check.Preview, wait time.Duration) {
+	members := check.DescribeMembers(p.Members, p.Serving)
+	if !p.AwaitsAgents {
+		a.Reporter.Say("So far: %s. Looking for the cause ...", members)
+		return
+	}
+
+	a.Reporter.Say("So far: %s, %s, %s", members, describeBackups(p.Result), catalog.Count(len(p.Problems), "problem"))
+	for _, found := range p.Problems {
+		a.Reporter.Say("  %s: %s", found.Severity, found.What)
+	}
+	a.Reporter.Say("Watching the clients renew their leases, for up to %s (--wait) ...", wait)
+}
+
+// describeBackups returns the age of the last backup, and of the captured changes.
+func describeBackups(c *check.Result) string {
 	last := "no backup"
 	if c.Unread {
 		last = "last backup not known"
@@ -123,6 +141,12 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 		}
 		last += fmt.Sprintf(", %s %s ago", what, catalog.Age(clock.Seconds(c.Capture.AgeSeconds)))
 	}
+	return last
+}
+
+// showCheck prints a result. hasTimer means that a problem would report an old answer about readiness.
+func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
+	members, last := check.DescribeMembers(c.Members, c.Serving), describeBackups(c)
 	word := strings.ToUpper(cmp.Or(string(c.Worst()), "ok"))
 	problems := catalog.Count(len(c.Problems), "problem")
 	if untried := describeUntried(a, c, hasTimer); untried != "" {

@@ -1,0 +1,63 @@
+package e2e
+
+import (
+	"io"
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
+)
+
+// On a terminal, status prints what it knows before it waits for clients. It logs in to each member once.
+func TestStatusBeforeRenewals(t *testing.T) {
+	need.Tier(t, need.Nightly)
+	t.Parallel()
+	need.Programs(t, "script")
+	s := newSite(t, siteOptions{})
+	s.EnableAuth(t, "secret")
+	s.cluster = "    username: root\n    password_file: " + s.file("password", "secret\n") +
+		"\n    agents: [{leased: {prefix: /app/, count: 1}}]\n"
+	s.configure()
+
+	before := countLogins(t, s.endpoints)
+	piped := s.run("status", "dcs", "--wait", "1s")
+	if logins := countLogins(t, s.endpoints) - before; logins != len(s.endpoints) {
+		t.Errorf("%d logins on %d members", logins, len(s.endpoints))
+	}
+	if !strings.HasPrefix(piped.Stdout, "CRITICAL: dcs: 3 of 3") || strings.Contains(piped.Stderr, "So far") {
+		t.Errorf("in a pipe, the verdict must come first:\n%s", piped)
+	}
+
+	// No client ever registers, so the verdict would take an hour.
+	terminal := command.Start(t, command.Options{Dir: s.dir, Env: []string{"REQUORUM_DETAIL="}}, "script", "-qec",
+		"stty cols 120; exec "+program+" status dcs --wait 1h", "/dev/null")
+	terminal.WaitStdout(t, "So far: 3 of 3 members healthy, no backup")
+	terminal.WaitStdout(t, "Watching the clients")
+}
+
+// countLogins returns how many logins the members have accepted.
+func countLogins(t *testing.T, endpoints []string) (sum int) {
+	t.Helper()
+	counter := regexp.MustCompile(`grpc_server_handled_total\{grpc_code="OK",grpc_method="Authenticate".*\} (\d+)`)
+	for _, endpoint := range endpoints {
+		response, err := http.Get(endpoint + "/metrics")
+		if err != nil {
+			t.Fatal(err)
+		}
+		metrics, err := io.ReadAll(response.Body)
+		response.Body.Close()
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if found := counter.FindSubmatch(metrics); found != nil {
+			logins, _ := strconv.Atoi(string(found[1])) // they are digits
+			sum += logins
+		}
+	}
+	return sum
+}

@@ -1,0 +1,82 @@
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcdtest"
+)
+
+// A countingMember numbers its logins, and accepts only the token of the last one.
+type countingMember struct {
+	pb.UnimplementedAuthServer
+	pb.UnimplementedKVServer
+	logins atomic.Int64
+}
+
+func (m *countingMember) Authenticate(_ context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
+	if r.Password != "secret" {
+		return nil, rpctypes.ErrGRPCAuthFailed
+	}
+	return &pb.AuthenticateResponse{Token: fmt.Sprint(m.logins.Add(1))}, nil
+}
+
+func (m *countingMember) Range(ctx context.Context, _ *pb.RangeRequest) (*pb.RangeResponse, error) {
+	if !slices.Contains(metadata.ValueFromIncomingContext(ctx, "token"), fmt.Sprint(m.logins.Load())) {
+		return nil, rpctypes.ErrGRPCInvalidAuthToken
+	}
+	return &pb.RangeResponse{Header: &pb.ResponseHeader{Revision: 1}}, nil
+}
+
+func TestSharedLogins(t *testing.T) {
+	member, server, listener := &countingMember{}, grpc.NewServer(), etcdtest.Listen(t)
+	pb.RegisterAuthServer(server, member)
+	pb.RegisterKVServer(server, member)
+	go func() { _ = server.Serve(listener) }() // until it is stopped
+	defer server.Stop()
+
+	ctx := cluster.WithSharedLogins(t.Context())
+	read := func(password string) error {
+		c, err := cluster.Dial(cluster.Options{Endpoints: []string{listener.Addr().String()}, Username: "root",
+			Password: password, DialTimeout: time.Minute})
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		_, err = c.Get(ctx, "/")
+		return err
+	}
+
+	var reading sync.WaitGroup
+	for range 5 {
+		reading.Go(func() {
+			if err := read("secret"); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	reading.Wait()
+	if got := member.logins.Load(); got != 1 {
+		t.Errorf("%d logins, want 1", got)
+	}
+
+	if read("wrong") == nil {
+		t.Error("a wrong password has got the token of the right one")
+	}
+
+	member.logins.Add(1)
+	if err := read("secret"); err != nil {
+		t.Errorf("after the member has forgotten the token: %v", err)
+	}
+}
