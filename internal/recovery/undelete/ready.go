@@ -1,10 +1,11 @@
 package undelete
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"sync"
+	"strings"
 	"time"
 
 	"github.com/requorum/requorum/internal/history/objects"
@@ -13,24 +14,58 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// AwaitGone waits until the deletion of the root has ended, because nothing can be created before.
-func AwaitGone(ctx context.Context, api API, root objects.Stored, limit time.Duration, waits func()) error {
+// AwaitGone waits until the deletion of the root has ended, because nothing can be created before. It calls waits with
+// "" when it begins to wait, and then once with each obstacle that the root reports.
+func AwaitGone(ctx context.Context, api API, root objects.Stored, limit time.Duration, waits func(string)) error {
 	o, err := root.Decode()
 	if err != nil {
 		return fmt.Errorf("read %s: %w", root.ID, err)
 	}
-	for end, waits := time.Now().Add(limit), sync.OnceFunc(waits); ; {
-		if live, _ := api.Get(ctx, pathOf(root.ID, o.Text("apiVersion"))); !live.IsTerminating() { // the plan asks again
+	return awaitGone(ctx, api, root.ID, pathOf(root.ID, o.Text("apiVersion")), limit, waits)
+}
+
+func awaitGone(ctx context.Context, api API, id objects.ID, at string, limit time.Duration, waits func(string)) error {
+	reported := map[string]bool{}
+	for end := time.Now().Add(limit); ; {
+		live, _ := api.Get(ctx, at) // the plan asks again
+		if !live.IsTerminating() {
 			return nil
 		}
+
+		obstacles := findObstacles(live)
 		if time.Now().After(end) {
-			return fmt.Errorf("%s is still being deleted, which cannot be stopped: repeat this when it is gone; "+
-				"kubectl describe %[1]s shows what it waits for", root.ID)
+			cause := cmp.Or(strings.Join(obstacles, "; "), fmt.Sprintf("kubectl describe %s shows what it waits for", id))
+			return fmt.Errorf("%s is still being deleted, which cannot be stopped: repeat this when it is gone; %s", id, cause)
 		}
-		if waits(); clock.Sleep(ctx, time.Second) != nil {
+
+		for _, obstacle := range slices.Concat([]string{""}, obstacles) {
+			if !reported[obstacle] {
+				reported[obstacle] = true
+				waits(obstacle)
+			}
+		}
+		if clock.Sleep(ctx, time.Second) != nil {
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// findObstacles returns why the deletion of a namespace fails, by its conditions. Content that remains is no failure.
+func findObstacles(live kubeapi.Object) (obstacles []string) {
+	for _, c := range live.Parts("status", "conditions") {
+		kind := c.Text("type")
+		isFailure := strings.HasPrefix(kind, "NamespaceDeletion") && strings.HasSuffix(kind, "Failure")
+		if !isFailure || c.Text("status") != "True" {
+			continue
+		}
+
+		obstacle := cmp.Or(c.Text("message"), kind)
+		if kind == "NamespaceDeletionDiscoveryFailure" {
+			obstacle += " (kubectl get apiservices shows the API that is down: repair or delete it)"
+		}
+		obstacles = append(obstacles, obstacle)
+	}
+	return obstacles
 }
 
 // renamed are the kinds that their controllers create under other names, or only when they are due.

@@ -172,7 +172,13 @@ func (k *kubeCall) planUndelete(ctx context.Context, f undeleteFlags) (*undelete
 		skip[i].Namespace = ""
 	}
 	if !f.dryRun {
-		waits := func() { k.PrintNote("waiting until the deletion of %s has ended", past.Root.ID) }
+		waits := func(obstacle string) {
+			if obstacle == "" {
+				k.PrintNote("waiting until the deletion of %s has ended", past.Root.ID)
+			} else {
+				k.PrintNote("the deletion of %s cannot end: %s", past.Root.ID, obstacle)
+			}
+		}
 		if err := undelete.AwaitGone(ctx, api, past.Root, f.timeout, waits); err != nil {
 			return nil, err
 		}
