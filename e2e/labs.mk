@@ -64,7 +64,7 @@ test-thorough: packages servers $(GOTESTSUM) ## the tests outside of the labs, w
 	  -- $(TESTFLAGS) -timeout 55m -skip '^Test(Soak|LabStores.*|RequestsOfADay)$$'
 
 lab-hosts: packages servers ## restores over SSH and under systemd, with the longest cases (root, Debian; RUN=regexp)
-	$(GO) test -v $(TESTFLAGS) -timeout 55m -run '$(value RUN)' -skip '^Test(Incidents|Installations|Year|LiveDrills|States|Release.*)$$' ./e2e/hosts
+	$(GO) test -v $(TESTFLAGS) -timeout 55m -run '$(value RUN)' -skip '^Test(Incidents|Installations|Pairs|Year|LiveDrills|States|Release.*)$$' ./e2e/hosts
 
 bench: bench-fast ## bench-fast and bench-disk, then random histories against real etcd (HISTORIES=40)
 	@e2e/bench/on-disk.sh $(MBPS) '$(BENCH)' || [ $$? = 3 ] # 3: this machine cannot slow a disk down
@@ -153,10 +153,11 @@ incidents: packages servers deb docker ## the 16 ordinary outages on systemd hos
 	  $(GO) test -v $(TESTFLAGS) -timeout 90m -run '^Test(Incidents|Year)$$/($(value RUN))' ./e2e/hosts
 	$(IN_DOCKER) $(GO) test -v $(TESTFLAGS) -timeout 30m -run '^TestIncidents$$/($(value RUN))' ./e2e/docker
 
-installations: packages servers docker kubernetes ## set-up, lost data dirs and lost machines on the layouts of installers (root, Debian, micromamba; RUN=regexp)
+installations: packages servers docker kubernetes ## set-up, lost data dirs and lost machines on the layouts of installers (root, Debian, micromamba; RUN=regexp; PAIRS=5 times repairs beside the last release instead)
 	$(MAKE) --no-print-directory -s deb ARCHS=$(ARCH)
-	REQUORUM_LAB_RELEASE='$(VERSION)' $(IN_DOCKER) $(IN_KUBERNETES) \
-	  $(GO) test -v $(TESTFLAGS) -timeout 55m -run '^TestInstallations$$/($(value RUN))' ./e2e/hosts
+	REQUORUM_LAB_RELEASE='$(VERSION)' REQUORUM_LAB_PAIRS='$(PAIRS)' $(IN_DOCKER) $(IN_KUBERNETES) \
+	  $(GO) test -v $(TESTFLAGS) -timeout $(if $(PAIRS),8h,55m) \
+	  -run '^Test$(if $(PAIRS),Pairs,Installations)$$/($(value RUN))' ./e2e/hosts
 
 states: SEED := 1
 states: packages servers ## `requorum repair` in 110 states of the model, built on systemd hosts (root; SEED=1; RUN=regexp)

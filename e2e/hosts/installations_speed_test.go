@@ -96,10 +96,11 @@ func (w *stopwatch) timeSilentStore() {
 	w.addRow("a silent store, where a start is enough: until the member serves", took, 0, oneStoreTimeout)
 }
 
-// timeByHand restores with etcd's own tools, on all hosts at once. The machines are of no use afterwards.
-func (w *stopwatch) timeByHand(running layout) {
+// timeByHand restores with etcd's own tools, on all hosts at once, and returns for how long etcd is away. The machines
+// are of no use afterwards.
+func (w *stopwatch) timeByHand(running layout) time.Duration {
 	if w.trial == nil {
-		return
+		return 0
 	}
 	const snapshot = "/root/snapshot.db"
 	w.requorum("export", "dcs", "-f", snapshot).Exits(w.t, command.ExitOK)
@@ -132,6 +133,7 @@ func (w *stopwatch) timeByHand(running layout) {
 		}
 	})
 	w.addRow(what, w.compared, byHand, quarterOfByHand)
+	return byHand
 }
 
 // timeLastQuestion switches two machines off for good, and declines their repair at its last question.
