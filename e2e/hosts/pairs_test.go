@@ -32,7 +32,7 @@ type repairTimes map[moment]time.Duration
 
 // A pairedTrial is an outage that both programs repair.
 type pairedTrial struct {
-	name         string
+	name         string // without a comma, because it becomes a part of the options of a mount
 	installation installation
 	moments      []moment
 	repair       func(*life, layout) repairTimes // loses the data, and repairs
@@ -41,9 +41,9 @@ type pairedTrial struct {
 // pairedTrials has Pigsty for Patroni, because its etcd has the default timers.
 func pairedTrials() []pairedTrial {
 	return []pairedTrial{
-		{"Patroni, failsafe off", pigsty, []moment{untilQuestion, untilFirstRow, untilEnd},
+		{"Patroni with failsafe off", pigsty, []moment{untilQuestion, untilFirstRow, untilEnd},
 			func(l *life, running layout) repairTimes { return l.timePatroni(running, "false") }},
-		{"Patroni, failsafe on", pigsty, []moment{untilQuestion, untilEnd},
+		{"Patroni with failsafe on", pigsty, []moment{untilQuestion, untilEnd},
 			func(l *life, running layout) repairTimes { return l.timePatroni(running, "true") }},
 		{"kubeadm", kubeadmOn("kubeadm", 1, nil), []moment{untilNewPod, untilEnd}, (*life).timeNewPod},
 		{"Kubespray", kubespray, []moment{untilServing, untilByHand}, (*life).timeServing},
@@ -65,9 +65,9 @@ func TestPairs(t *testing.T) {
 	for _, trial := range pairedTrials() {
 		t.Run(trial.name, func(t *testing.T) {
 			measured, order := map[string][]repairTimes{}, []string{released, present}
-			for range pairs {
+			for pair := range pairs {
 				for _, program := range order {
-					t.Run(program, func(t *testing.T) {
+					t.Run(fmt.Sprint(program, "-", pair+1), func(t *testing.T) {
 						l := &life{scene: &scene{t: t, site: newSite(t, 0)}, installation: trial.installation,
 							built: built, administrator: "ann"}
 						found := trial.repair(l, l.setUpWith(program == released))
