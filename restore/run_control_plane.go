@@ -37,7 +37,8 @@ type leaseFreer interface {
 // freeLeases lets the agents delete restored Leases, while the control planes are still stopped.
 func (x *execution) freeLeases(ctx context.Context) (freed []string, err error) {
 	isNewCluster := x.plan.Prepared != nil && x.plan.Replace == nil && x.servesClients(x.plan)
-	knowsAllMembers := x.fleet.size() == len(x.Members)
+	// A voter that is not configured can have a control plane. A run that is continued has not read their list.
+	knowsAllMembers := x.fleet.listed > 0 && x.fleet.listed <= len(x.Members)
 	if !isNewCluster || !knowsAllMembers {
 		return nil, nil
 	}

@@ -1,10 +1,12 @@
 // Package kubernetes is the kind of agent for a Kubernetes control plane. API servers register with leased keys.
 // Leaders of controllers, and nodes for their heartbeats, renew Lease objects.
 //
-// A Lease object is data without an etcd lease, so a restore keeps it, and the proof is that its holder renews it. The
-// package decodes Lease objects without Kubernetes' own modules, because these are larger than all of requorum and only
-// five fields are needed (see storage.go). Objects that are encrypted at rest or have an unknown form are reported as
-// unreadable, and their verdict is UNKNOWN.
+// A Lease object is data without an etcd lease, so it stays in the restored file, and the proof is that its holder
+// renews it. [Agent.FreeLeases] then deletes those of controllers that cannot run.
+//
+// The package decodes Lease objects without Kubernetes' own modules, because these are larger than all of requorum and
+// only five fields are needed (see storage.go). Objects that are encrypted at rest or have an unknown form are reported
+// as unreadable, and their verdict is UNKNOWN.
 package kubernetes
 
 import (

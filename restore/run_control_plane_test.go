@@ -1,0 +1,61 @@
+package restore
+
+import (
+	"context"
+	"reflect"
+	"testing"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/k8s/roles"
+)
+
+// A haltedHost has stopped its scheduler.
+type haltedHost struct{ Host }
+
+func (haltedHost) Inspect(context.Context, InspectRequest) (State, error) {
+	return State{Host: "cp1.example", Halted: []string{"kube-scheduler"}}, nil
+}
+
+// A recordingFreer keeps what it is told, and asks no etcd.
+type recordingFreer struct {
+	agents.Agent
+	told []roles.Halt
+}
+
+func (f *recordingFreer) FreeLeases(_ context.Context, _ agents.Restored, halt roles.Halt) ([]string, error) {
+	f.told = append(f.told, halt)
+	return nil, nil
+}
+
+func TestWhenLeasesAreFreed(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		change  func(x *execution)
+		isAsked bool
+	}{
+		{"a restore of all voters", func(*execution) {}, true},
+		{"a voter is not configured", func(x *execution) { x.fleet.listed = 2 }, false},
+		{"the voters are unknown, as in a continued run", func(x *execution) { x.fleet.listed = 0 }, false},
+		{"old data dirs are put back", func(x *execution) { x.plan.Steps = nil }, false},
+		{"a member is replaced", func(x *execution) { x.plan.Replace = &Replace{} }, false},
+		{"a copy of another cluster", func(x *execution) { x.plan.Elsewhere = "prod" }, false},
+	} {
+		freer := &recordingFreer{}
+		r := newRestoration(&Options{Agents: []agents.Configured{{Agent: freer}},
+			Members: []Placed{{Member: Member{Name: "cp1", ClientURL: "http://127.0.0.1:1"}, On: haltedHost{}}},
+			Connect: func(urls []string) (*cluster.Client, error) { return cluster.Dial(cluster.Options{Endpoints: urls}) }})
+		x := &execution{parts: r.parts, plan: &Plan{Prepared: &Prepared{}, Steps: []Step{{Kind: StepAgents}}}}
+		x.fleet.listed = 1
+		test.change(x)
+
+		var want []roles.Halt
+		if test.isAsked {
+			want = append(want,
+				roles.Halt{Stopped: map[string][]string{"kube-scheduler": {"cp1", "cp1.example"}}, Machines: []string{"cp1"}})
+		}
+		if _, err := x.freeLeases(t.Context()); err != nil || !reflect.DeepEqual(freer.told, want) {
+			t.Errorf("%s: the agent was told %+v: %v", test.name, freer.told, err)
+		}
+	}
+}
