@@ -301,7 +301,7 @@ func (b baseline) lostWitness(answers []answer) bool {
 // hasOtherSettings reports whether a node that answers has other settings than the plan was told.
 func (a *Scope) hasOtherSettings(ctx context.Context, known baseline, answers []answer) bool {
 	return known.Settings != "" && slices.ContainsFunc(askAll(answers, func(w answer) (config []byte) {
-		if w.err == nil && !w.hasForgotten(known.TTL) {
+		if w.err == nil && !w.hasForgotten(known.storedTTL()) {
 			config = a.client.tryGet(ctx, w.endpoint, "/config")
 		}
 		return config
@@ -316,9 +316,10 @@ func (a *Scope) findNodes(ctx context.Context, s *scope, marks []mark, since tim
 	if len(a.rest) == 0 {
 		a = a.withAgentsOf(baseline{Asked: slices.Sorted(maps.Values(s.registered()))})
 	}
-	answers, now := a.askWithScopeInfo(ctx, s.config.ttl())
-	known = baseline{Holds: true, Then: s.lastPromotion(), Remembers: now.config != nil, TTL: s.config.ttl(),
-		Keyless: s.config == nil, Settings: digestOf(now.config), Names: map[string]string{}, Marks: marks}
+	known = baseline{Holds: true, Then: s.lastPromotion(), TTL: s.config.ttl(), Keyless: s.config == nil,
+		Names: map[string]string{}, Marks: marks}
+	answers, now := a.askWithScopeInfo(ctx, known.storedTTL())
+	known.Remembers, known.Settings = now.config != nil, digestOf(now.config)
 	settings := s.config
 	if known.Remembers {
 		settings = parseConfig(now.config)
@@ -375,7 +376,7 @@ func (b *baseline) addAnswers(answers []answer, leader string, served bool) (mis
 		} else {
 			earlier := one
 			one = w.nodeState(cmp.Or(w.knownName(), earlier.Name))
-			one.Forgot = w.hasForgotten(b.TTL)
+			one.Forgot = w.hasForgotten(b.storedTTL())
 			// If a node lost etcd a ttl before the others did, they may have replaced it.
 			if w.DCSLastSeen+int64(b.TTL.Seconds()) >= lost {
 				one.Seen, one.Led = w.DCSLastSeen, cmp.Or(w.whyPrimary(w.DCSLastSeen), earlier.Led)

@@ -10,8 +10,13 @@ import (
 // etcd. When etcd returns, Patroni wakes only one waiting thread (KVCache in its dcs/etcd3.py). If that is a request
 // that was given up, the node's own loop sleeps for up to retry_timeout, and the promotion is late.
 
-// defaultTTL is Patroni's default of ttl.
-const defaultTTL = 30 * time.Second
+// storedTTL returns the ttl in the settings of the backup, or 0 if it has no settings.
+func (b baseline) storedTTL() time.Duration {
+	if b.Keyless {
+		return 0
+	}
+	return b.TTL
+}
 
 // hasForgotten reports whether a node is known to have no memory of etcd's keys. Patroni keeps them for at most a ttl,
 // and reports no leader without them. Both times are from the node's own clock. A ttl of 0 is unknown.

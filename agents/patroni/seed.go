@@ -55,8 +55,7 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 		known := baseline{Remembers: true}
 		for _, w := range answers {
 			if w.err == nil {
-				known.Agents = append(known.Agents,
-					nodeState{URL: w.base, Seen: w.DCSLastSeen, Forgot: w.hasForgotten(defaultTTL)})
+				known.Agents = append(known.Agents, nodeState{URL: w.base, Seen: w.DCSLastSeen})
 			}
 		}
 		versions := a.askVersions(ctx, known)

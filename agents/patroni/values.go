@@ -77,7 +77,7 @@ func (c config) isStandby() bool {
 func (c config) loopWait() time.Duration { return c.seconds("loop_wait", 10) }
 
 // ttl returns how long a registration exists without its agent.
-func (c config) ttl() time.Duration { return c.seconds("ttl", defaultTTL.Seconds()) }
+func (c config) ttl() time.Duration { return c.seconds("ttl", 30) }
 
 func (c config) seconds(name string, otherwise float64) time.Duration {
 	s, err := strconv.ParseFloat(c.word(name), 64)
