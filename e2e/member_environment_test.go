@@ -6,11 +6,11 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-// An etcd that repair starts gets no proxy, no secret of a store, and nothing else from requorum's file.
+// An etcd that repair starts gets no proxy and no secret of a store, but the other variables.
 func TestStartedEtcdLacksOwnVariables(t *testing.T) {
 	t.Parallel()
 	inPrivate(t, `up one 2379; etcd=$!; $init
-printf 'HTTPS_PROXY=http://ann:hidden@127.0.0.1:1\nTOKEN=hidden\nDOCKER_HOST=kept\n' >requorum.environment
+printf 'HTTPS_PROXY=http://ann:hidden@127.0.0.1:1\nDOCKER_HOST=kept\n' >requorum.environment
 sed -i 's|^stores:|&\n  idle: {s3: {bucket: b, endpoint: "http://127.0.0.1:1", access_key: a, secret_key: "${S3}"}}|' \
 	requorum.yaml
 kill -9 $etcd; wait $etcd || true

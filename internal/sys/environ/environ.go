@@ -1,6 +1,6 @@
 // Package environ separates the environment variables that are requorum's own from those that etcd may inherit.
 //
-// A variable is marked as requorum's own by a second variable, so that child processes know that too.
+// What is known about a variable is kept in a second variable, its mark, so that child processes know that too.
 package environ
 
 import (
@@ -9,8 +9,12 @@ import (
 	"strings"
 )
 
-// markPrefix and the name of a variable form its mark. The value of a mark is the file of the variable, or is empty.
-const markPrefix = "REQUORUM_OWN_"
+// The name of a mark is one of these prefixes, and the name of its variable.
+const (
+	markPrefix   = "REQUORUM_OWN_"
+	filePrefix   = markPrefix + "FILE_"   // the value is the file from which the variable was loaded
+	secretPrefix = markPrefix + "SECRET_" // the variable has the secret of a store
+)
 
 // alwaysOwn are the variables that no member gets, wherever they come from. The names are in upper case.
 var alwaysOwn = []string{
@@ -29,43 +33,30 @@ var alwaysOwn = []string{
 func Load(name, value, file string) {
 	// This fails only for a value with a zero byte, which systemd refuses, too.
 	if os.Setenv(name, value) == nil {
-		_ = os.Setenv(markPrefix+name, file)
+		_ = os.Setenv(filePrefix+name, file)
 	}
 }
 
 // FileOf returns the file from which a variable was loaded, or "".
-func FileOf(name string) string { return os.Getenv(markPrefix + name) }
+func FileOf(name string) string { return os.Getenv(filePrefix + name) }
 
 // Withhold marks each variable whose value is the secret.
 func Withhold(secret string) {
 	for _, assignment := range os.Environ() {
 		name, value, _ := strings.Cut(assignment, "=")
 		if secret != "" && value == secret {
-			_ = os.Setenv(markPrefix+name, FileOf(name)) // both come from the environment, so they are valid
+			_ = os.Setenv(secretPrefix+name, "") // the name comes from the environment, so it is valid
 		}
 	}
 }
 
 // ForMembers returns the environment for etcd and for the commands of a member, in the form of [os.Environ]. It lacks
-// proxies, the credentials of stores, and what was passed to [Load] or [Withhold].
+// proxies, the credentials of stores, and what was passed to [Withhold]. The other variables of requorum's file stay,
+// because a command may need them, and that file is the only way to give them to the service.
 func ForMembers() []string {
 	return slices.DeleteFunc(os.Environ(), func(assignment string) bool {
 		name, _, _ := strings.Cut(assignment, "=")
-		if strings.HasPrefix(name, markPrefix) || slices.Contains(alwaysOwn, strings.ToUpper(name)) {
-			return true
-		}
-
-		_, isMarked := os.LookupEnv(markPrefix + name)
-		return isMarked && !isForMembers(name)
+		_, isSecret := os.LookupEnv(secretPrefix + name)
+		return isSecret || strings.HasPrefix(name, markPrefix) || slices.Contains(alwaysOwn, strings.ToUpper(name))
 	})
-}
-
-// isForMembers reports whether a variable tells a command where programs are, or is a setting of etcd. requorum's file
-// is the only way to give these to the service.
-func isForMembers(name string) bool {
-	isSetting := strings.HasPrefix(name, "ETCD_") || strings.HasPrefix(name, "DOCKER_")
-	if isSetting {
-		return !strings.Contains(name, "PASSWORD")
-	}
-	return slices.Contains([]string{"PATH", "HOME", "CONTAINER_HOST", "KUBECONFIG", "XDG_RUNTIME_DIR"}, name)
 }

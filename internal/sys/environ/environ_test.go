@@ -19,22 +19,20 @@ func TestForMembers(t *testing.T) {
 		{"AZURE_STORAGE_KEY", "x", shell, false},
 		{"NOTIFY_SOCKET", "/run/notify", shell, false},
 		{"BUCKET_SECRET", "of the store", shell, false},
-		{"PAGER_TOKEN", "x", file, false},
-		{"SSL_CERT_FILE", "/ca.pem", file, false},
-		{"ETCD_PASSWORD", "x", file, false},
-		{"SSL_CERT_FILE", "/ca.pem", shell, true},
+		{"ETCD_BACKUP_SECRET", "of the store", file, false},
+		{"CTL", "/opt/etcd/ctl", file, true},
 		{"NODE", "x", shell, true},
 		{"EMPTY", "", shell, true},
-		{"ETCD_NAME", "m1", shell, true},
 		{"ETCD_NAME", "m1", file, true},
-		{"DOCKER_HOST", "unix:///docker", file, true},
 		{"PATH", "/opt/bin", file, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Setenv(test.name, test.value)
-			t.Setenv(markPrefix+test.name, "") // so that it is restored
-			if err := os.Unsetenv(markPrefix + test.name); err != nil {
-				t.Fatal(err)
+			for _, mark := range []string{filePrefix + test.name, secretPrefix + test.name} {
+				t.Setenv(mark, "") // so that it is restored
+				if err := os.Unsetenv(mark); err != nil {
+					t.Fatal(err)
+				}
 			}
 
 			if test.from == file {

@@ -32,7 +32,7 @@ func TestIsMalformed(t *testing.T) {
 // A refused tunnel names the proxy as the one who answered, and the file that sets it.
 func TestRefusedTunnel(t *testing.T) {
 	t.Setenv("HTTPS_PROXY", "")
-	t.Setenv("REQUORUM_OWN_HTTPS_PROXY", "")
+	t.Setenv("REQUORUM_OWN_FILE_HTTPS_PROXY", "")
 
 	for status, want := range map[int]string{http.StatusForbidden: "may", http.StatusProxyAuthRequired: "password"} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
