@@ -23,7 +23,6 @@ boot() {
 }
 stop() { kill $pid; wait $pid || true; }
 replace() { stop; rm -r $top/data; ip address del 10.9.0.1/32 dev lo; boot n1 10.9.0.2; }
-correct_start() { sed -i '/start:/{s/10.9.0.1/10.9.0.2/g; s/ m1/ n1/g}' requorum.yaml; }
 repair="requorum repair --store $top/store --identity-file requorum.key"
 answered="$repair --yes --fenced m1 --successor m1=n1@10.9.0.2"
 
@@ -33,11 +32,11 @@ requorum init dcs --store $top/store --encrypt --spool-dir $top/spool --allow-tm
 cd ../new; cp ../old/requorum.key .
 `+script+`
 grep -e name: -e _url: requorum.yaml; $ctl --endpoints 10.9.0.2:2379 get /app/key`).Exits(t, command.ExitOK,
-		"m1 becomes n1 at 10.9.0.2", "name: n1", "peer_url: http://10.9.0.2:2380", "before-the-loss")
+		"m1 becomes n1", "name: n1", "peer_url: http://10.9.0.2:2380", "before-the-loss")
 }
 
 // The successor has another name and address, and an empty etcd runs there. It gets the data only when the old machine
-// is off, the start command is its own, and a person has answered. The flag can be repeated.
+// is off, and a person has answered. The plan shows the new start command. The flag can be repeated.
 func TestRebuildOnASuccessor(t *testing.T) {
 	t.Parallel()
 	need.Tier(t, need.CI)
@@ -46,12 +45,10 @@ $answered || echo "while the old machine serves: $?"
 replace
 $repair --successor other=10.9.0.2 || echo "an unknown member: $?"
 $repair --successor m1=10.9.0.2:2379 || echo "a port: $?"
-$answered || echo "with the old start command: $?"
-correct_start
 $repair --yes --successor m1=n1@10.9.0.2 || echo "unanswered: $?"
 $answered`).Exits(t, command.ExitOK,
 		"while the old machine serves: 14", "still answers at http://10.9.0.1:2379", "an unknown member: 2", "a port: 2",
-		"with the old start command: 2", "service.start of m1", "unanswered: 14", "--fenced m1",
+		"etcd is started by", "n1=http://10.9.0.2:2380", "unanswered: 14", "--fenced m1",
 		"set aside the empty one", "dcs is rebuilt")
 }
 
@@ -61,7 +58,6 @@ func TestRebuildOnAStoppedSuccessor(t *testing.T) {
 	need.Tier(t, need.Nightly)
 	withOldMachine(t, `
 replace; $ctl --endpoints 10.9.0.2:2379 user add installer:secret; stop
-$answered || correct_start
 $answered`).Exits(t, command.ExitOK, "dcs is rebuilt")
 }
 
@@ -71,18 +67,47 @@ func TestRebuildOnASuccessorWithKeys(t *testing.T) {
 	need.Tier(t, need.Nightly)
 	withOldMachine(t, `
 replace; $ctl --endpoints 10.9.0.2:2379 put /other/key written; stop
-$answered || correct_start
 $answered 2>refusal || echo "with a key: $?"; cat refusal
 $(grep '^ *requorum .*restore dcs' refusal) --yes
 $answered`).Exits(t, command.ExitOK, "with a key: 14", "another cluster than the one in the backups", "dcs is healthy")
 }
 
-// The old machine is not reached, so the person is asked for its successor.
+// The restore fails, and a client writes to the successor before the command is repeated. That is no rebuilt cluster.
+func TestRebuildAfterAFailedRestore(t *testing.T) {
+	t.Parallel()
+	need.Tier(t, need.Nightly)
+	withOldMachine(t, `
+replace
+$answered --from file:$top/log || echo "the restore has failed"; grep new_machines requorum.yaml.rebuild
+$ctl --endpoints 10.9.0.2:2379 put /other/key written
+$answered 2>refusal || echo "with a key: $?"; cat refusal
+$(grep '^ *requorum .*restore dcs' refusal) --yes
+$answered`).Exits(t, command.ExitOK,
+		"the restore has failed", "with a key: 14", "another cluster than", "dcs is rebuilt")
+}
+
+// The etcd of the successor reads a file, which has another name than the old machine had.
+func TestRebuildAdoptsTheNameInAFile(t *testing.T) {
+	t.Parallel()
+	need.Tier(t, need.Nightly)
+	withOldMachine(t, `
+settings() {
+	printf '%s\n' "name: $1" "data-dir: $top/data" "initial-cluster: $1=http://$2:2380" \
+		"listen-client-urls: http://$2:2379" "advertise-client-urls: http://$2:2379" \
+		"listen-peer-urls: http://$2:2380" "initial-advertise-peer-urls: http://$2:2380" >$top/etcd.yml
+}
+cd ../old; sed -i "/start:/s| --name [^&]*| --config-file $top/etcd.yml |" requorum.yaml
+settings m1 10.9.0.1; grep config-file requorum.yaml; requorum backup dcs; cd ../new
+replace; stop; settings n1 10.9.0.2
+$repair --yes --fenced m1 --successor m1=10.9.0.2`).Exits(t, command.ExitOK, "dcs is rebuilt")
+}
+
+// The old machine is not reached, so the person is asked for its successor. The etcd there knows its name.
 func TestRebuildAsksForTheSuccessor(t *testing.T) {
 	t.Parallel()
 	need.Tier(t, need.Nightly)
 	keyboard, terminal := command.OpenTerminal(t)
-	if _, err := keyboard.WriteString("n1@10.9.0.2\nyes\ndcs\n"); err != nil {
+	if _, err := keyboard.WriteString("10.9.0.2\nyes\ndcs\n"); err != nil {
 		t.Fatal(err)
 	}
 
@@ -90,7 +115,6 @@ func TestRebuildAsksForTheSuccessor(t *testing.T) {
 replace
 elsewhere() { unshare -u sh -c "hostname successor; exec $repair"; }
 elsewhere </dev/null || echo "without a terminal: $?"
-correct_start
 elsewhere <`+terminal).Exits(t, command.ExitOK,
 		"without a terminal: 1", "--successor m1=ADDRESS", "Address of the new machine for m1", "dcs is rebuilt")
 }

@@ -102,6 +102,8 @@ func TestRebuild(t *testing.T) {
 
 	m.repair("--yes").Exits(t, command.ExitRefused, "stays off", strings.Join(m.fenced(), " "))
 	m.repair(m.fenced()...).Exits(t, command.ExitUsage, "--yes")
+	m.requorum("keygen", "--signing", "-f", "later.key", "--identity-file", "requorum.key").Exits(t, command.ExitOK)
+	m.repair("--yes").Exits(t, command.ExitRefused, "names a further signer, and is not used")
 	if s.Members[0].Running() {
 		t.Fatal("etcd was started without the answers")
 	}

@@ -58,3 +58,12 @@ func DropStores(raw json.RawMessage, names ...string) (json.RawMessage, error) {
 	}
 	return s.encode()
 }
+
+// PathTo returns the path at which s has the objects that another store has at a path. It reports false if they are
+// outside of s.
+func (s *Store) PathTo(other *Store, path string) (_ string, isInside bool) {
+	if s.place() == "" || other.place() == "" {
+		return "", false
+	}
+	return strings.CutPrefix(strings.TrimSuffix(other.place(), "/")+"/"+path, strings.TrimSuffix(s.place(), "/")+"/")
+}

@@ -24,12 +24,15 @@ func MarkConfirmed(file []byte) []byte {
 }
 
 // Has reports whether the text has a key of the cluster, so that its value is no default.
-func (e *Edit) Has(key string) bool {
+func (e *Edit) Has(key string) bool { return e.find(key) != nil }
+
+// find returns the value of a key of the cluster, or nil.
+func (e *Edit) find(key string) *yaml.Node {
 	var doc yaml.Node
 	if yaml.Unmarshal(e.text, &doc) != nil || len(doc.Content) == 0 {
-		return false
+		return nil
 	}
-	return child(child(child(doc.Content[0], "clusters"), e.cluster), key) != nil
+	return child(child(child(doc.Content[0], "clusters"), e.cluster), key)
 }
 
 // RenameMembers gives the members these names, in their order.
@@ -41,4 +44,33 @@ func (e *Edit) RenameMembers(names []string) {
 			}
 		}
 	})
+}
+
+// RewriteCommands changes the commands that start, stop and find the members. rewrite gets them as they are written, so
+// that their variables stay.
+func (e *Edit) RewriteCommands(rewrite func(written string) string) {
+	e.change("members", func(n *yaml.Node) {
+		for _, member := range n.Content {
+			for _, key := range []string{"start", "stop", "status"} {
+				if command := child(child(member, "service"), key); command != nil {
+					command.Value = rewrite(command.Value)
+				}
+			}
+		}
+	})
+}
+
+// StartCommands returns the start commands of the members that have one, as they are written.
+func (e *Edit) StartCommands() (commands []string) {
+	members := e.find("members")
+	if members == nil {
+		return nil
+	}
+
+	for _, member := range members.Content {
+		if start := child(child(member, "service"), "start"); start != nil {
+			commands = append(commands, start.Value)
+		}
+	}
+	return commands
 }

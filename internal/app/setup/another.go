@@ -71,17 +71,39 @@ func (d Draft) AddTo(file []byte, cfg *config.Config) ([]byte, error) {
 // FindStore returns the one of the named stores that has a URL, or "".
 func FindStore(cfg *config.Config, names []string, url string) string {
 	for _, name := range names {
-		given, err := config.ParseStoreURL(url)
-		if err != nil {
-			return ""
-		}
-		configured := *cfg.Stores[name]
-		if configured.S3 != nil && given.S3 != nil && given.S3.Endpoint == "" { // init has taken it from the shell
-			given.S3.Endpoint = configured.S3.Endpoint
-		}
-		if configured.Same(given) {
+		if given := parseBeside(cfg.Stores[name], url); given != nil && cfg.Stores[name].Same(given) {
 			return name
 		}
 	}
 	return ""
+}
+
+// FindPaths returns the paths at which the stores with these URLs have the backups of a configured cluster. A URL can
+// name one of its stores, or a directory above.
+func FindPaths(cfg *config.Config, cl *config.Cluster, urls []string) (paths []string) {
+	for _, name := range cl.Stores {
+		for _, url := range urls {
+			given := parseBeside(cfg.Stores[name], url)
+			if given == nil {
+				continue
+			}
+			if path, isInside := given.PathTo(cfg.Stores[name], cl.Path); isInside {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return paths
+}
+
+// parseBeside returns the store of a URL, for a comparison with a configured one. It is nil if either is invalid.
+func parseBeside(configured *config.Store, url string) *config.Store {
+	given, err := config.ParseStoreURL(url)
+	if err != nil || configured == nil {
+		return nil
+	}
+
+	if configured.S3 != nil && given.S3 != nil && given.S3.Endpoint == "" { // init has taken it from the shell
+		given.S3.Endpoint = configured.S3.Endpoint
+	}
+	return given
 }

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"io/fs"
 	"path/filepath"
@@ -85,4 +86,23 @@ func (r Recovery) dropMountedOfCopy(ctx context.Context, top map[string]any) {
 				"can have newer backups", safetext.Line(dir))
 		}
 	}
+}
+
+// keepMounted gives the key mounted to the only store in raw, which replaces one with that key, if its directory is on
+// a separate disk, too.
+func (r Recovery) keepMounted(ctx context.Context, raw json.RawMessage) (json.RawMessage, error) {
+	dir := string(onlyDirectory(r.Found).File.Path)
+	if !isOnSeparateDisk(dir) || seemsUnmounted(ctx, dir) {
+		return raw, nil
+	}
+
+	return config.Amend(raw, func(top, _ map[string]any) {
+		stores, _ := top["stores"].(map[string]any)
+		for _, store := range stores {
+			kinds, _ := store.(map[string]any)
+			if keys, isDirectory := kinds["file"].(map[string]any); isDirectory {
+				keys["mounted"] = true
+			}
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,6 +33,9 @@ type RebuildNote struct {
 	IsInRepair     bool     `json:"in_repair,omitempty"`    // repair has worked with it
 	HasNewMachines bool     `json:"new_machines,omitempty"` // repair has begun to rebuild the cluster on them
 	Successors     []string `json:"successors,omitempty"`   // the values of that flag which are in the configuration
+
+	HasNewCommands  bool   `json:"new_commands,omitempty"`     // successors have changed the start commands
+	RestoredCluster string `json:"restored_cluster,omitempty"` // etcd's id after a restore by repair
 }
 
 // newRebuildNote returns the note for the configuration in a manifest.
@@ -44,6 +48,7 @@ func newRebuildNote(m catalog.Manifest, keys RecoveredKeys) RebuildNote {
 			note.OldMembers = append(note.OldMembers, member.Name)
 		}
 	}
+	slices.Sort(note.OldMembers)
 	return note
 }
 

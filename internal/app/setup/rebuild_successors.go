@@ -37,11 +37,6 @@ func (s Successor) Moves(m config.Member) bool {
 	return s.Old == m.Name && s.Address != "" && s.Address != old && !loopback.Host(old)
 }
 
-// startsAtOwnAddress reports whether the start command of a member has the host of its client URL.
-func startsAtOwnAddress(m config.Member) bool {
-	return strings.Contains(m.Service.Start, "//"+net.JoinHostPort(hostOf(string(m.ClientURL)), ""))
-}
-
 var hostName = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9.])?$`)
 
 // ParseSuccessor reads OLD=ADDRESS or OLD=NAME@ADDRESS.
@@ -85,17 +80,16 @@ type Machine struct {
 }
 
 // PlaceSuccessors returns the text of a configuration in which successors have the places of the old machines: in the
-// members, the endpoints and the REST URLs of Patroni. A member with an address of this machine becomes local.
+// members, their commands, the endpoints and the REST URLs of Patroni. A member with an address of this machine becomes
+// local.
 func PlaceSuccessors(text []byte, cl *config.Cluster, successors []Successor, here Machine) ([]byte, error) {
-	members, moved := slices.Clone(cl.Members), map[string]string{}
+	members, moved, renamed := slices.Clone(cl.Members), map[string]string{}, map[string]string{}
 	for _, s := range successors {
 		i := slices.IndexFunc(cl.Members, func(m config.Member) bool { return m.Name == s.Old })
 		switch {
-		case i >= 0 && s.Moves(cl.Members[i]) && startsAtOwnAddress(cl.Members[i]):
-			return nil, fmt.Errorf("service.start of %s has the address of the old machine: correct it in the "+
-				"configuration, and repeat this command", s.Old)
 		case i >= 0:
 			members[i] = succeed(members[i], s, here, moved)
+			renamed[s.Old] = members[i].Name
 		case s.Name == "" && hasNodeAt(cl, s.Old):
 			moved[s.Old] = s.Address
 		default:
@@ -115,6 +109,10 @@ func PlaceSuccessors(text []byte, cl *config.Cluster, successors []Successor, he
 	edit.SetMembers(cl.Members, keepNames(members, cl.Members))
 	if names := namesOf(members); !slices.Equal(names, namesOf(cl.Members)) {
 		edit.RenameMembers(names)
+	}
+	rewrite := func(command string) string { return renameInCommand(moveInCommand(command, moved), renamed) }
+	if len(renamed) > 0 && len(edit.StartCommands()) > 0 {
+		edit.RewriteCommands(rewrite)
 	}
 	if endpoints := setting.Texts(cl.Endpoints); !slices.Equal(endpoints, clientURLsOf(cl.Members)) {
 		edit.SetList("endpoints", endpoints, moveAll(endpoints, moved))

@@ -99,3 +99,21 @@ func TestNoteKnowsTheChart(t *testing.T) {
 		}
 	}
 }
+
+func TestCommandsOfSuccessors(t *testing.T) {
+	moved := map[string]string{"10.0.0.1": "10.0.0.7", "db1": "2001:db8::1", "2001:db8::2": "db9", "127.0.0.1": "db9"}
+	renamed := map[string]string{"a": "b", "b": "a", "db1": "n1", "c": "c;d"}
+	for command, want := range map[string]string{
+		"etcd --name a --initial-cluster a=http://10.0.0.1:2380,b=http://10.0.0.11:2380 &": "etcd --name b " +
+			"--initial-cluster b=http://10.0.0.7:2380,a=http://10.0.0.11:2380 &",
+		"etcd --name='db1' --initial-cluster=db1=https://db1:2380 --cert-file /db1/db1.crt": "etcd --name='n1' " +
+			"--initial-cluster=n1=https://[2001:db8::1]:2380 --cert-file /db1/db1.crt",
+		"ETCD_NAME=a run -p 10.0.0.1:2379 http://[2001:db8::2]:1": "ETCD_NAME=b run -p 10.0.0.7:2379 http://db9:1",
+		"etcd --name ab http://127.0.0.1:2379 http://db1.other:1": "etcd --name ab http://127.0.0.1:2379 http://db1.other:1",
+		"etcd --name c ${FLAGS}":                                  "etcd --name c ${FLAGS}",
+	} {
+		if got := renameInCommand(moveInCommand(command, moved), renamed); got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+	}
+}

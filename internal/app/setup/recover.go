@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -138,7 +139,7 @@ func (r Recovery) recoverText(ctx context.Context, m catalog.Manifest,
 	}
 	recovered, _ := config.Parse(r.To, text, os.LookupEnv) // config check reports what is wrong with it
 	if !usesStores(recovered, r.Found) {
-		if raw, err = r.addGivenStores(raw, recovered); err != nil {
+		if raw, err = r.addGivenStores(ctx, raw, recovered); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -147,7 +148,8 @@ func (r Recovery) recoverText(ctx context.Context, m catalog.Manifest,
 
 // addGivenStores adds the stores of --store to raw, in the place of those that they can stand for. recovered is raw
 // after parsing, or nil.
-func (r Recovery) addGivenStores(raw json.RawMessage, recovered *config.Config) (json.RawMessage, error) {
+func (r Recovery) addGivenStores(ctx context.Context, raw json.RawMessage,
+	recovered *config.Config) (json.RawMessage, error) {
 	unplaced, err := config.UnplacedStores(raw, os.LookupEnv)
 	if err != nil {
 		return nil, err
@@ -155,17 +157,62 @@ func (r Recovery) addGivenStores(raw json.RawMessage, recovered *config.Config) 
 	if raw, err = r.Found.AddStores(raw, r.Cluster.Name); err != nil {
 		return nil, err
 	}
-	if moved := findMovedDirectory(recovered, r.Found); moved != nil && len(unplaced) == 0 {
+	if moved := findMovedDirectory(ctx, recovered, r.Found); moved != nil && len(unplaced) == 0 {
 		r.Note("the directory of --store replaces %s, which this machine does not have. If --store names a copy, "+
 			"the original can have newer backups", safetext.Line(string(moved.File.Path)))
-		return config.DropStores(raw, moved.Name)
+		if raw, err = config.DropStores(raw, moved.Name); err != nil || !moved.File.Mounted {
+			return raw, err
+		}
+		return r.keepMounted(ctx, raw)
 	}
-	r.Note("warning: the store with this backup was not among its stores, and is added as recovered; look " +
-		"through them before the next backup")
+
+	repeated := r.findRepeatedStores(raw)
+	if len(repeated) == len(r.Found.Stores) {
+		r.Note("warning: the backups are at another path in its store, so path becomes %s", r.Cluster.Path)
+	} else {
+		r.Note("warning: the store with this backup was not among its stores, and is added as recovered; look " +
+			"through them before the next backup")
+		r.warnOfMissingDirectories(ctx, recovered)
+	}
 	for _, name := range unplaced {
 		r.Note("warning: store %s is left out, because the variables of its place are not set", safetext.Line(name))
 	}
-	return config.DropStores(raw, unplaced...)
+	return config.DropStores(raw, slices.Concat(unplaced, repeated)...)
+}
+
+// findRepeatedStores returns the stores in raw that are the same place as a later one. Added stores come first.
+func (r Recovery) findRepeatedStores(raw json.RawMessage) (names []string) {
+	text, _, _ := config.FromManifest(raw) // the next step reports what is wrong with it
+	cfg, _ := config.Parse(r.To, text, os.LookupEnv)
+	if cfg == nil {
+		return nil
+	}
+
+	for _, cl := range cfg.Sorted() {
+		for i, name := range cl.Stores {
+			store := cfg.Stores[name]
+			isSame := func(later string) bool { return cfg.Stores[later] != nil && cfg.Stores[later].Same(store) }
+			if store != nil && slices.ContainsFunc(cl.Stores[i+1:], isSame) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// warnOfMissingDirectories names the stores that --store may have replaced, or that may be further ones. recovered can
+// be nil.
+func (r Recovery) warnOfMissingDirectories(ctx context.Context, recovered *config.Config) {
+	if recovered == nil || onlyDirectory(r.Found) == nil {
+		return
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(recovered.Stores)) {
+		if store := recovered.Stores[name]; isMissingDirectory(ctx, store) {
+			r.Note("warning: this machine lacks %s, so mount it. If --store is its new place, remove %s from both lists "+
+				"of stores in the configuration", safetext.Line(string(store.File.Path)), safetext.Line(name))
+		}
+	}
 }
 
 // adaptRecovered returns the text of a configuration, without the secrets that this machine lacks and can do without.
@@ -185,7 +232,11 @@ func (r Recovery) adaptRecovered(raw json.RawMessage) (text []byte, missing []st
 	reached := map[string]bool{}
 	for name, store := range cfg.Stores {
 		for _, given := range r.Found.Stores {
-			if reached[name] = reached[name] || store.Same(given); store.Same(given) && recovery.UseLoginOf(name, given) {
+			if _, isInside := given.PathTo(store, ""); !isInside {
+				continue
+			}
+			reached[name] = true
+			if recovery.UseLoginOf(name, given) {
 				r.Note("store %s gets its credentials from the environment, like this command", safetext.Line(name))
 			}
 		}

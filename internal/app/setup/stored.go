@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/file"
 	"github.com/requorum/requorum/storage/repository"
 )
 
@@ -76,20 +77,30 @@ func usesStores(recovered, found *config.Config) bool {
 }
 
 // findMovedDirectory returns the only store of a recovered configuration, if that is a directory which this machine
-// lacks, and its backup was found in another directory. So it is with the volume of a container, seen from the host.
-// Otherwise the result is nil, also for a disk that may only not be mounted.
-func findMovedDirectory(recovered, found *config.Config) *config.Store {
+// lacks, and its backup was found in another directory. So it is with the volume of a container, seen from the host,
+// and with a disk at another mount point. Otherwise the result is nil, also if this machine is set up to mount it.
+func findMovedDirectory(ctx context.Context, recovered, found *config.Config) *config.Store {
 	old := onlyDirectory(recovered)
-	if old == nil || old.File.Mounted || onlyDirectory(found) == nil {
+	if onlyDirectory(found) == nil || !isMissingDirectory(ctx, old) {
 		return nil
 	}
 
-	dir := string(old.File.Path)
-	_, err := hang.Ask(context.Background(), hang.In(dir), func() (fs.FileInfo, error) { return os.Lstat(dir) })
-	if !errors.Is(err, fs.ErrNotExist) {
+	unguarded := file.Config{Path: old.File.Path}
+	if old.File.Mounted && unguarded.MissingMount(ctx) != nil {
 		return nil
 	}
 	return old
+}
+
+// isMissingDirectory reports whether a store is a directory that this machine lacks. s can be nil.
+func isMissingDirectory(ctx context.Context, s *config.Store) bool {
+	if s == nil || s.File == nil {
+		return false
+	}
+
+	dir := string(s.File.Path)
+	_, err := hang.Ask(ctx, hang.In(dir), func() (fs.FileInfo, error) { return os.Lstat(dir) })
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // onlyDirectory returns the store of a configuration that has one directory and no other store, or nil. cfg can be nil.
@@ -105,10 +116,14 @@ func onlyDirectory(cfg *config.Config) *config.Store {
 	return nil
 }
 
-// usesStore reports whether a cluster of cfg has its backups at a path in a store.
+// usesStore reports whether a cluster of cfg has its backups at a path in a store. Its own store can be a
+// directory above.
 func usesStore(cfg *config.Config, st *config.Store, path string) bool {
 	return slices.ContainsFunc(cfg.Sorted(), func(cl *config.Cluster) bool {
-		return cl.Path == path && slices.ContainsFunc(cl.Stores, func(s string) bool { return cfg.Stores[s].Same(st) })
+		return slices.ContainsFunc(cl.Stores, func(name string) bool {
+			own, isInside := cfg.Stores[name].PathTo(st, path)
+			return isInside && own == cl.Path
+		})
 	})
 }
 

@@ -109,6 +109,7 @@ func (c *Result) addBackupVerdict(f backupFacts, v backupVerdict) {
 	if len(v.unconfirmed) > 0 {
 		c.add(describeUnconfirmed(c.Cluster, v.unconfirmed))
 	}
+	c.IsUnrelated = identity.Find(f.running.mismatches, identity.Moved) != nil
 	for _, m := range v.mixedUp {
 		c.add(health.NewFinding(problem.Critical, health.Mixed, m.What, m.Advice(c.Cluster)))
 	}

@@ -41,6 +41,8 @@ type Result struct {
 
 	// Unread reports that a store could not be listed or lacks its disk, and that the others have no backup.
 	Unread bool `json:"-"`
+	// IsUnrelated reports that the cluster at the endpoints shares no member and no address with its backups.
+	IsUnrelated bool `json:"-"`
 
 	found    []health.Finding
 	observed health.Observation // so that members that hang are asked only once

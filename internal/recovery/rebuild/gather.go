@@ -1,6 +1,7 @@
 package rebuild
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/url"
@@ -63,10 +64,12 @@ func (s Site) inspectMachine(ctx context.Context, m restore.Placed) Machine {
 	found := Machine{Member: m.Name, IsStacked: m.ServiceProperties().HasControlPlane,
 		HasUnit: m.ServiceKind() == servicekind.Systemd}
 
+	var servingName string
 	var asking sync.WaitGroup
 	asking.Go(func() {
-		found.Answers = s.DialEtcd.Answers(ctx, m.ClientURL)
-		found.ServesNoKeys = found.Answers && s.servesNoKeys(ctx, m.ClientURL)
+		if found.Answers = s.DialEtcd.Answers(ctx, m.ClientURL); found.Answers {
+			servingName, found.ServesNoKeys = s.findEmptyEtcd(ctx, m.ClientURL)
+		}
 	})
 	state, err := m.On.Inspect(ctx, restore.InspectRequest{Member: m.Member, Log: true, Deep: true})
 	asking.Wait()
@@ -84,12 +87,18 @@ func (s Site) inspectMachine(ctx context.Context, m restore.Placed) Machine {
 		}
 	}
 
-	// A start command comes from the old configuration, and the addresses of a container are not those of its machine.
-	if state.Flags != nil && !m.ServiceProperties().IsScripted {
-		found.Name = state.Flags.Name
-		if !m.ServiceProperties().HasDockerNetwork {
-			found.PeerURLs = state.Flags.AdvertisePeer
-		}
+	if state.Flags == nil {
+		return found
+	}
+
+	// A start command comes from the old configuration, unlike a file that it names, and the etcd that runs.
+	isOfOldMachine := m.ServiceProperties().IsScripted && state.Flags.File == ""
+	found.Name = state.Flags.Name
+	if isOfOldMachine && found.Runs {
+		found.Name = cmp.Or(servingName, found.Name)
+	}
+	if !isOfOldMachine && !m.ServiceProperties().HasDockerNetwork { // a container has other addresses than its machine
+		found.PeerURLs = state.Flags.AdvertisePeer
 	}
 	return found
 }
@@ -107,17 +116,21 @@ func judgeDisk(s restore.State) Disk {
 	return MayHaveKeys
 }
 
-func (s Site) servesNoKeys(ctx context.Context, endpoint string) bool {
+// findEmptyEtcd reports whether the etcd at an endpoint has never had a key. name is empty if it is unknown.
+func (s Site) findEmptyEtcd(ctx context.Context, endpoint string) (name string, isEmpty bool) {
 	client, err := s.Connect([]string{endpoint})
 	if err != nil {
-		return false
+		return "", false
 	}
 	defer client.Close()
 
 	statuses, _ := client.Status(ctx) // the error is that of ctx
-	return slices.ContainsFunc(statuses, func(status cluster.MemberStatus) bool {
-		return status.Err == nil && status.Endpoint == endpoint && status.Revision == 1
-	})
+	for _, status := range statuses {
+		if status.Err == nil && status.Endpoint == endpoint && status.Revision == 1 {
+			return status.Name, true
+		}
+	}
+	return "", false
 }
 
 // FindServing returns those of the endpoints at which something answers that is not proven to be an empty etcd.
@@ -126,7 +139,10 @@ func (s Site) FindServing(ctx context.Context, endpoints []string) []string {
 	var asking sync.WaitGroup
 	for i, endpoint := range endpoints {
 		asking.Go(func() {
-			if s.DialEtcd.Answers(ctx, endpoint) && !s.servesNoKeys(ctx, endpoint) {
+			if !s.DialEtcd.Answers(ctx, endpoint) {
+				return
+			}
+			if _, isEmpty := s.findEmptyEtcd(ctx, endpoint); !isEmpty {
 				serving[i] = endpoint
 			}
 		})

@@ -15,3 +15,21 @@ func ServesStoredHistory(members []diagnosis.Member, lines []catalog.Line) bool 
 		return m.Answer == diagnosis.Serves && m.ClusterID != "" && slices.ContainsFunc(lines, isOfMember)
 	})
 }
+
+// ServingCluster returns the id of the cluster that serves, or "".
+func ServingCluster(members []diagnosis.Member) string {
+	for _, m := range members {
+		if m.Answer == diagnosis.Serves {
+			return m.ClusterID
+		}
+	}
+	return ""
+}
+
+// ServesRestoredData reports whether a restore has created the cluster that serves. noted is the id after a restore,
+// which a read-only store cannot record, or "".
+func ServesRestoredData(members []diagnosis.Member, lines []catalog.Line, noted string) bool {
+	id := ServingCluster(members)
+	isRestored := func(l catalog.Line) bool { return l.ClusterID == id && l.Source == catalog.LineRestore }
+	return id != "" && (id == noted || slices.ContainsFunc(lines, isRestored))
+}

@@ -42,8 +42,7 @@ type recoveredConfig struct {
 // findRecovered returns the configuration of a rebuild, or nil if the call is an ordinary repair.
 func findRecovered(ctx context.Context, env *wiring.Env, f *repairFlags) (*recoveredConfig, error) {
 	namesStore := len(f.source.Stores) > 0
-	namesBoth := namesStore && env.ConfigFile != "" // which the ordinary repair rejects
-	if f.dataDir != "" || f.source.NamesConnection() || namesBoth {
+	if f.dataDir != "" || f.source.NamesConnection() {
 		return nil, nil
 	}
 
@@ -88,7 +87,7 @@ func (c *recoveredConfig) recoverFrom(ctx context.Context, source *wiring.Source
 	if err := source.UseKeys(t); err != nil {
 		return nil, err
 	}
-	c.file = wiring.RecoveredFile()
+	c.file = cmp.Or(c.env.ConfigFile, wiring.RecoveredFile())
 	got, err := wiring.RecoverConfig(ctx, t, c.file)
 	if err != nil {
 		return nil, err
@@ -239,13 +238,10 @@ func (c *recoveredConfig) continueWith(ctx context.Context, source *wiring.Sourc
 
 	clusters := cfg.Sorted()
 	i := slices.IndexFunc(clusters, func(cl *config.Cluster) bool {
-		isMeant := source.Path == cl.Path
-		if source.Path == "" {
-			isOnly := c.cluster == "" && len(clusters) == 1
-			isMeant = isOnly || c.cluster == cl.Name || c.cluster == cl.Path
-		}
-		hasStore := func(url string) bool { return setup.FindStore(cfg, cl.Stores, url) != "" }
-		return isMeant && slices.ContainsFunc(source.Stores, hasStore)
+		paths, meant := setup.FindPaths(cfg, cl, source.Stores), cmp.Or(source.Path, c.cluster)
+		isOnly := meant == "" && len(clusters) == 1 && len(paths) > 0
+		isNamed := source.Path == "" && c.cluster == cl.Name && slices.Contains(paths, cl.Path)
+		return isOnly || isNamed || slices.Contains(paths, meant)
 	})
 	if i < 0 {
 		return nil, nil
@@ -264,6 +260,9 @@ func (c *recoveredConfig) continueWith(ctx context.Context, source *wiring.Sourc
 		return nil, err
 	}
 	c.env.PrintNote("continuing with %s", c.file)
+	if c.note != nil {
+		source.WarnOfUnusedKey(c.env.App, clusters[i], c.file)
+	}
 	if wasUntrusted {
 		return c, c.replace(c.text)
 	}

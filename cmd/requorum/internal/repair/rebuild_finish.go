@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -23,6 +24,7 @@ import (
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // This file protects a cluster again that serves, and lists what is left for a person.
@@ -30,34 +32,52 @@ import (
 // agentPatience is how long the last check watches the clients, as status does.
 const agentPatience = 30 * time.Second
 
-// canComplete reports whether the cluster serves with its data, so that it may be backed up.
-func (b *rebuildRun) canComplete(result repair.Result) bool {
+// finish completes the rebuild if the cluster that serves continues the recovered history. An attempt to restore proves
+// nothing, because a client can write to the empty etcd after its failure.
+func (b *rebuildRun) finish(ctx context.Context, result repair.Result) error {
+	r, members := b.run, b.run.checked.Facts.Members
+	if err := b.noteRestoredCluster(result); err != nil {
+		return err
+	}
 	isOther := func(c diagnosis.Cause) bool { return c.Kind != diagnosis.Gone }
-	hasItsData := len(result.Uncompared) == 0 || b.note.HasNewMachines
-	return result.Quorum == decide.QuorumYes && hasItsData && !slices.ContainsFunc(result.Causes, isOther)
+	if result.Quorum != decide.QuorumYes || slices.ContainsFunc(result.Causes, isOther) {
+		return nil
+	}
+
+	var lines []catalog.Line
+	repo, unread := r.Repository(ctx)
+	if unread == nil {
+		lines, unread = repo.Lines(ctx)
+	}
+
+	isRestored := rebuild.ServesRestoredData(members, lines, b.note.RestoredCluster)
+	isNewlyRestored := isRestored && b.note.HasNewMachines
+	switch {
+	case len(result.Uncompared) > 0 && !isNewlyRestored: // the ordinary repair reports that
+		return nil
+	case !isRestored && !rebuild.ServesStoredHistory(members, lines):
+		return cmp.Or(unread, b.refuseOtherCluster())
+	case r.plan:
+		return nil
+	}
+	return b.complete(ctx)
 }
 
-// refuseOtherCluster returns an error if the cluster that serves has no history in the stores. So it is when a client
-// has written to the empty etcd of a successor, whose other address hides the loss from the ordinary repair.
-func (b *rebuildRun) refuseOtherCluster(ctx context.Context, result repair.Result) error {
-	r := b.run
+// noteRestoredCluster saves the id of the cluster that serves, if this call has restored it.
+func (b *rebuildRun) noteRestoredCluster(result repair.Result) error {
 	isRestore := func(c diagnosis.Cause) bool { return c.Remedy != nil && c.Remedy.Action == diagnosis.Restore }
-	if b.note.HasNewMachines || slices.ContainsFunc(result.Applied, isRestore) {
+	if !b.hasRestored && !slices.ContainsFunc(result.Applied, isRestore) {
 		return nil
 	}
 
-	repo, err := r.Repository(ctx)
-	if err != nil {
-		return err
-	}
-	lines, err := repo.Lines(ctx)
-	if rebuild.ServesStoredHistory(r.checked.Facts.Members, lines) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
+	b.note.RestoredCluster = rebuild.ServingCluster(b.run.checked.Facts.Members)
+	return b.config.saveNote()
+}
 
+// refuseOtherCluster returns the error for a cluster that has no history in the stores. So it is when a client has
+// written to the empty etcd of a successor, whose other address hides the loss from the ordinary repair.
+func (b *rebuildRun) refuseOtherCluster() error {
+	r := b.run
 	name := r.Cluster.Name
 	restoreBackup := advice.Run("restore", name).With(advice.From("store"),
 		advice.Flag{Name: "--replace-healthy", Value: name}, advice.Switch("--other-cluster"))

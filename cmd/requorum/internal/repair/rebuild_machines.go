@@ -33,6 +33,7 @@ type rebuildRun struct {
 
 	cause       diagnosis.CauseReport // of its steps
 	restoreCode int                   // the exit code of its restore
+	hasRestored bool                  // this call has run the restore; after its failure, the call ends
 	isComplete  bool
 	todo        []string // what only a person can do
 }
@@ -234,7 +235,7 @@ func (b *rebuildRun) refuseServingPredecessors(ctx context.Context, successors [
 	return agents.Refusal{
 		What: "the old machine still answers at " + strings.Join(serving, ", "),
 		Risk: "a restore on its successor creates a second cluster, which lacks the last writes",
-	}.Offering(advice.After("leave out --successor, to keep the old machine"),
+	}.Offering(advice.Paste(b.run.Repeat(nil, "successor")).OnlyIf("you keep the old machine"),
 		advice.After("take a backup, and stop etcd on the old machine for good"))
 }
 
@@ -258,6 +259,9 @@ func (b *rebuildRun) editMembers(ctx context.Context, successors []setup.Success
 	if _, err := config.ParseTolerant(b.config.file, text, os.LookupEnv); err != nil {
 		return errors.Join(fmt.Errorf("with the new machines, %s would be invalid", b.config.file), err)
 	}
+	if !slices.Equal(b.startCommands(text), b.startCommands(b.config.text)) {
+		b.note.HasNewCommands = true
+	}
 	if err := errors.Join(b.config.replace(text), b.config.saveNote()); err != nil {
 		return err
 	}
@@ -265,6 +269,10 @@ func (b *rebuildRun) editMembers(ctx context.Context, successors []setup.Success
 		r.say("%s becomes %s.", s.Old, s.Describe())
 	}
 	return b.reload()
+}
+
+func (b *rebuildRun) startCommands(configText []byte) []string {
+	return config.NewEdit(configText, b.run.Cluster.Name).StartCommands()
 }
 
 func (b *rebuildRun) gather(ctx context.Context) (rebuild.Facts, error) {
@@ -386,6 +394,13 @@ func (b *rebuildRun) showPlan(plan rebuild.Plan, facts rebuild.Facts) {
 	for i, line := range lines {
 		r.say("  %d. %s", i+1, line)
 	}
+
+	if b.note.HasNewCommands {
+		r.say("With the new names and addresses, etcd is started by:")
+		for _, command := range b.startCommands(b.config.text) {
+			r.say("  %s", safetext.Line(command))
+		}
+	}
 }
 
 // confirmOldMachines returns an error unless flags or a person give the needed answers.
@@ -428,7 +443,8 @@ func (b *rebuildRun) take(ctx context.Context, step rebuild.Step, plan rebuild.P
 		remedy.Flags = append(remedy.Flags, advice.Flag{Name: "--replace-healthy", Value: r.Cluster.Name})
 	}
 	err := r.runCommand(ctx, b.cause, remedy.Command())
-	if b.restoreCode = cli.ExitCode(err, 0); b.restoreCode != cli.ExitAgents {
+	b.restoreCode, b.hasRestored = cli.ExitCode(err, 0), true
+	if b.restoreCode != cli.ExitAgents {
 		return err
 	}
 

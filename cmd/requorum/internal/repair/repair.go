@@ -112,9 +112,6 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 	if err != nil {
 		return err
 	}
-	if r.IsByFlags() && len(r.Cluster.Endpoints) == 0 {
-		return cli.Usage("this machine has a configuration of %s: leave --store out, or add --endpoints", r.Cluster.Name)
-	}
 	if r.Cluster.IsOutOfReach() {
 		return r.Cluster.Distribution.Refusal(r.Cluster.Name)
 	}
@@ -144,12 +141,8 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 	if err != nil && !errors.Is(err, cli.ErrReported) {
 		return err
 	}
-	if err == nil && r.rebuild != nil && r.rebuild.canComplete(result) {
-		err := r.rebuild.refuseOtherCluster(ctx, result)
-		if err == nil && !r.plan {
-			err = r.rebuild.complete(ctx)
-		}
-		if err != nil {
+	if err == nil && r.rebuild != nil {
+		if err := r.rebuild.finish(ctx, result); err != nil {
 			return r.finishEarly(err)
 		}
 	}
@@ -168,15 +161,25 @@ func (r *repairRun) findTarget(ctx context.Context, env *wiring.Env, recovered *
 		return err
 	}
 
-	if len(r.successors) > 0 {
-		return cli.Usage("--successor is for a configuration that is recovered from a backup; correct members in any other")
+	if len(r.successors) > 0 && len(r.source.Stores) == 0 { // with a store, there may be a way to recover one
+		return errNoSuccessors()
 	}
 	if r.discovered, err = discoverUnlessConfigured(ctx, env, r.repairFlags); err != nil {
 		return err
 	}
 	r.file = env.ConfigFile
-	r.Target, err = env.TargetOr(&r.source, env.Named)
-	return err
+	if r.Target, err = env.TargetOr(&r.source, env.Named); err != nil {
+		return err
+	}
+
+	if err := r.refuseBesideConfiguration(ctx); err != nil || len(r.successors) == 0 {
+		return err
+	}
+	return errNoSuccessors()
+}
+
+func errNoSuccessors() error {
+	return cli.Usage("--successor is for a configuration that is recovered from a backup; correct members in any other")
 }
 
 func errUnconfirmed() error {
@@ -204,6 +207,9 @@ func (r *repairRun) gather(ctx context.Context, known repair.Known) (_ diagnosis
 	}
 	if r.initial == nil {
 		r.initial = r.checked
+	}
+	if err == nil && r.HasDefaultEndpoint && r.checked.IsUnrelated {
+		err = r.refuseLocalEtcd(ctx, "the etcd on this machine shares no member and no address with "+r.Cluster.Name)
 	}
 	return r.checked.Facts, err
 }

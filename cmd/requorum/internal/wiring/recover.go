@@ -4,11 +4,13 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -100,14 +102,33 @@ func WarnOfOutdatedKey(a *cli.App, unsigned []catalog.Snapshot, to string) {
 	if len(unsigned) == 0 {
 		return
 	}
-	again := "remove " + to + ", and repeat"
-	switch {
-	case to == "-":
-		again = "repeat"
-	case setup.ServiceFor(to) != nil:
-		again = "move all files out of " + filepath.Dir(to) + ", and repeat"
-	}
 	a.PrintNote("warning: your key file may be outdated: the store has %s with no valid signature, such as %s. FIRST "+
 		"look for a newer copy of the file. If you find one, %s this command with it. Otherwise an intruder may have "+
-		"written to the store", catalog.Count(len(unsigned), "newer backup"), unsigned[0].ID, again)
+		"written to the store", catalog.Count(len(unsigned), "newer backup"), unsigned[0].ID, describeRestart(to))
+}
+
+// WarnOfUnusedKey warns if the flags name a signer that the cluster in the recovered configuration lacks.
+func (f *SourceFlags) WarnOfUnusedKey(a *cli.App, cl *config.Cluster, recovered string) {
+	var identity *seal.IdentityFile
+	if f.identity != "" {
+		identity, _ = seal.ReadIdentityFile(f.identity) // the configuration has its own
+	}
+
+	signers, _ := config.ReadSigners(f.signers, identity)
+	isUnknown := func(s config.Signer) bool { return !slices.Contains(cl.Signers, s) }
+	if slices.ContainsFunc(signers, isUnknown) {
+		a.PrintNote("warning: the given key names a further signer, and is not used, because %s was recovered with "+
+			"another one. To use it, %s this command", recovered, describeRestart(recovered))
+	}
+}
+
+// describeRestart returns the words before "this command" for a new recovery into the file to.
+func describeRestart(to string) string {
+	switch {
+	case to == "-":
+		return "repeat"
+	case setup.ServiceFor(to) != nil:
+		return "move all files out of " + filepath.Dir(to) + ", and repeat"
+	}
+	return "remove " + to + ", and repeat"
 }

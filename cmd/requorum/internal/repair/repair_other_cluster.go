@@ -1,0 +1,63 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/text/advice"
+)
+
+// This file keeps a repair by flags from taking the etcd of this machine for the cluster in the store.
+
+// refuseBesideConfiguration returns an error if flags name no endpoints, and a configuration on this machine keeps the
+// repair from recovering that of the backups.
+func (r *repairRun) refuseBesideConfiguration(ctx context.Context) error {
+	lacksEndpoints := len(r.Cluster.Endpoints) == 0 // the configuration has a cluster of this name
+	file, err := config.Find("")
+	namesEndpoints := !lacksEndpoints && !r.HasDefaultEndpoint
+	if err != nil || !r.IsByFlags() || namesEndpoints {
+		return nil
+	}
+
+	cfg := r.ReadableConfig()
+	for _, cl := range cfg.Sorted() {
+		if slices.Contains(setup.FindPaths(cfg, cl, r.source.Stores), r.Cluster.Path) {
+			return cli.Usage("this machine has a configuration of %s: leave --store out, or add --endpoints", cl.Name)
+		}
+	}
+
+	if !lacksEndpoints && !r.hasStoredConfig(ctx) {
+		return nil
+	}
+	return r.refuseLocalEtcd(ctx, "no cluster in "+file+" has these backups of "+r.Cluster.Name)
+}
+
+// refuseLocalEtcd returns the error with the ways to the cluster that the backups belong to.
+func (r *repairRun) refuseLocalEtcd(ctx context.Context, reason string) error {
+	var choices []advice.Choice
+	if r.source.HasKey() && r.hasStoredConfig(ctx) {
+		own := advice.Flag{Name: "--config", Value: "requorum-" + path.Base(r.Cluster.Name) + ".yaml"}
+		choices = append(choices, advice.Repeat(own).Noting("recovers its configuration into that file"))
+	}
+
+	endpoints := advice.Flag{Name: "--endpoints", Value: "URL"}
+	choices = append(choices, advice.Repeat(endpoints).Noting("sees no disks"))
+	return &advice.Error{Offer: advice.Of(choices...),
+		Err: cli.Usage("%s, so it is unknown where that cluster runs", reason)}
+}
+
+// hasStoredConfig reports whether the backups have a configuration, or need another key to show that.
+func (r *repairRun) hasStoredConfig(ctx context.Context) bool {
+	repo, err := r.Repository(ctx)
+	if err == nil {
+		_, err = setup.NewestConfigured(ctx, repo, func(error) {}) // the recovery warns of damaged manifests
+	}
+	_, needsOtherKey := errors.AsType[agents.Refusal](err)
+	return err == nil || needsOtherKey
+}
