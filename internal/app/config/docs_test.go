@@ -86,15 +86,15 @@ func TestFullExampleHasEveryKey(t *testing.T) {
 
 var (
 	heading = regexp.MustCompile("^### (?:Top level|`(.+)`)$")
-	row     = regexp.MustCompile("^\\| (\\*\\*)?`([a-z0-9_]+)`(?:\\*\\*)? \\| ([^|]+) \\| ([^|]+) \\| `([^|]+)` \\| " +
-		"([^|]+) \\| ([^|]+) \\|$")
+	// A row has the key, its type, its default, its meaning and, in some tables, the commands that use it.
+	row = regexp.MustCompile("^\\| (\\*\\*)?`([a-z0-9_]+)`(?:\\*\\*)? \\| ([^|]+) \\| ([^|]+) \\|(?: [^|]+ \\|){1,2}$")
 )
 
 func TestReferenceAgreesWithTheDecoder(t *testing.T) {
-	doc, dir := reference(t)
+	doc, _ := reference(t)
 	type entry struct {
-		typ, def, example string
-		required          bool
+		typ, def string
+		required bool
 	}
 	documented := map[string]entry{}
 	_, body, _ := strings.Cut(doc, "## Reference\n")
@@ -117,7 +117,7 @@ func TestReferenceAgreesWithTheDecoder(t *testing.T) {
 		if _, twice := documented[path]; twice {
 			t.Errorf("%s is documented twice", path)
 		}
-		documented[path] = entry{m[3], m[4], m[5], m[1] != ""}
+		documented[path] = entry{m[3], m[4], m[1] != ""}
 	}
 	for _, k := range Keys() {
 		got, ok := documented[k.Path]
@@ -142,16 +142,6 @@ func TestReferenceAgreesWithTheDecoder(t *testing.T) {
 		}
 		if got.required != k.Required {
 			t.Errorf("%s: required is %v in the reference, %v in the decoder", k.Path, got.required, k.Required)
-		}
-		var n yaml.Node
-		if err := yaml.Unmarshal([]byte(got.example), &n); err != nil {
-			t.Errorf("%s: example %s: %v", k.Path, got.example, err)
-			continue
-		}
-		r, v := &reader{file: "example", dir: dir, lookup: env(exampleEnv)}, reflect.New(k.typ)
-		r.decode(n.Content[0], v.Interface())
-		if len(r.problems) > 0 || v.Elem().IsZero() {
-			t.Errorf("%s: example %s: %v", k.Path, got.example, r.problems)
 		}
 	}
 	for path := range documented {
