@@ -116,5 +116,5 @@ replace
 elsewhere() { unshare -u sh -c "hostname successor; exec $repair"; }
 elsewhere </dev/null || echo "without a terminal: $?"
 elsewhere <`+terminal).Exits(t, command.ExitOK,
-		"without a terminal: 1", "--successor m1=ADDRESS", "Address of the new machine for m1", "dcs is rebuilt")
+		"without a terminal: 1\n", "--successor m1=ADDRESS", "Address of the new machine for m1", "dcs is rebuilt")
 }

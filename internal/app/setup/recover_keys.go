@@ -5,8 +5,10 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/rotation"
 	"github.com/requorum/requorum/internal/sys/disk"
@@ -85,20 +87,35 @@ func (r Recovery) recoverPassword(keys map[string]any, files *RecoveredKeys) {
 	r.Note("%s gets the password of ETCDCTL_USER", files.passwordFile)
 }
 
+// locate returns the path of a file that the configuration names.
+func (r Recovery) locate(path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(filepath.Dir(r.To), path)
+}
+
 // hasFile reports whether a file that the configuration names is on this machine.
 func (r Recovery) hasFile(path string) bool {
-	if !filepath.IsAbs(path) {
-		path = filepath.Join(filepath.Dir(r.To), path)
-	}
-	info, err := os.Stat(path)
+	info, err := os.Stat(r.locate(path))
 	return err == nil && !info.IsDir()
+}
+
+// hasSigningKey reports whether this machine has the signing key that the configuration names. A file of that name can
+// be the key of another cluster.
+func (r Recovery) hasSigningKey(path string) bool {
+	key, err := drills.ReadSigner(r.locate(path))
+	if err != nil || len(r.Cluster.Signers) == 0 {
+		return r.hasFile(path)
+	}
+	return slices.Contains(r.Cluster.Signers, config.Signer(key.Public().String()))
 }
 
 // recoverSigners gives a cluster the signers that the person gave. A signing key that this machine lacks is replaced
 // by a new one, because an unsigned backup would look like that of an intruder.
 func (r Recovery) recoverSigners(keys map[string]any, files *RecoveredKeys) (err error) {
 	signers := r.Cluster.Signers
-	if key, _ := keys["signing_key_file"].(string); !r.hasFile(key) {
+	if key, _ := keys["signing_key_file"].(string); !r.hasSigningKey(key) {
 		delete(keys, "signing_key_file")
 		if len(signers) > 0 && r.To != "-" {
 			files.private, files.NewSigner, err = NewSigningKey()

@@ -26,6 +26,10 @@ func (r *repairRun) refuseBesideConfiguration(ctx context.Context) error {
 	}
 
 	cfg := r.ReadableConfig()
+	if len(cfg.Clusters) == 0 && !lacksEndpoints { // a user without root cannot read that of the package
+		return nil
+	}
+
 	for _, cl := range cfg.Sorted() {
 		if slices.Contains(setup.FindPaths(cfg, cl, r.source.Stores), r.Cluster.Path) {
 			return cli.Usage("this machine has a configuration of %s: leave --store out, or add --endpoints", cl.Name)
