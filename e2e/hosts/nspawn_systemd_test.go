@@ -220,6 +220,9 @@ func TestSystemd(t *testing.T) {
 		if got := strings.TrimSpace(hosts[1].exec(t, "stat", "-c", "%U:%G", debianData)); got != "etcd:etcd" {
 			t.Errorf("%q makes %s the owner", mend, got)
 		}
+
+		// etcd lists its data dir every 30 s, and has ended if it did so while root was the owner.
+		hosts[1].exec(t, "systemctl", "restart", "etcd")
 		etcdtest.MustEqual(t, want, s.rows(t, s.hosts...))
 	})
 
