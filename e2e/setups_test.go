@@ -222,13 +222,14 @@ $init 2>&1 | grep "one uses paths that a reboot.*: .*/run/link, $PWD/run/log$"
 grep "data_dir: $PWD/real$" requorum.yaml`).Exits(t, command.ExitOK)
 }
 
-// The cause of a store's failure is printed once, but the last error must still point at the disk.
+// The failure of the only store is one message, which points at the disk.
 func TestLastErrorNamesMissingDisk(t *testing.T) {
 	t.Parallel()
 	inPrivate(t, `up one 2379; $init
 sed -i "s|$PWD/b|$PWD/away/b|" requorum.yaml
-REQUORUM_DETAIL= requorum backup`).Exits(t, command.ExitError,
-		"requorum: store main: no such bucket or directory (is the disk mounted?)")
+REQUORUM_DETAIL= requorum backup 2>said || echo "exit code $?"; cat said
+tr -s '\n ' ' ' <said | grep "^requorum: store main: .*no such bucket or directory (is the disk mounted?)"`).
+		Exits(t, command.ExitOK, "exit code 1\n")
 }
 
 // A command that opens a store warns once of its missing disk. A backup into the mount point succeeds.
