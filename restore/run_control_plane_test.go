@@ -17,7 +17,7 @@ func (haltedHost) Inspect(context.Context, InspectRequest) (State, error) {
 	return State{Host: "cp1.example", Halted: []string{"kube-scheduler"}}, nil
 }
 
-// A recordingFreer keeps what it is told, and asks no etcd.
+// A recordingFreer records its arguments, and asks no etcd.
 type recordingFreer struct {
 	agents.Agent
 	told []roles.Halt
