@@ -50,7 +50,9 @@ echo "{clusters: {other: {endpoints: ['http://127.0.0.1:2379'], stores: [s]}}, s
 requorum keygen --signing -f requorum-signing.key
 $answered 2>refusal || echo "beside another configuration: $?"; cat refusal
 $(grep '^ *requorum .*--config' refusal | sed 's/#.*//')
-mv requorum-dcs.yaml requorum.yaml; grep 'signing_key_file: requorum-signing-2.key' requorum.yaml`).Exits(t, command.ExitOK, "beside another etcd: 2", "shares no member",
+mv requorum-dcs.yaml requorum.yaml
+grep 'signing_key_file: requorum-signing-2.key' requorum.yaml`).Exits(t, command.ExitOK,
+		"beside another etcd: 2", "shares no member",
 		"beside another configuration: 2", "no cluster in requorum.yaml has these backups", "dcs is rebuilt")
 }
 
