@@ -3,6 +3,7 @@ package decide
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -20,7 +21,7 @@ const refusalsHead = `# Refusals
 A command that could lose data refuses with exit code 14, and offers other commands. Take the first command whose
 condition is true. Search this page for the words of your message. Each section has one rule and an example, in which
 dcs is the cluster, m1 a member, b1 a backup, l1 a [line](../concepts.md) and r1 a run. A choice that shows only flags
-stands for the same command with these flags.
+stands for the same command with these flags. An example without a command is a refusal of a plain restore.
 
 [Patroni](../emergency/patroni.md), [Kubernetes](../emergency/kubernetes.md) and
 [leased keys](restore.md#further-refusals) have further refusals.
@@ -82,8 +83,19 @@ func describeFinding(command string, found Finding) string {
 	} else if found.Risk != "" {
 		text += ". Risk: " + found.Risk
 	}
-	return fmt.Sprintf("`requorum %s` %s:\n\n%s", command, verb, wrap("> ", "> ", text+"."))
+
+	quote := wrap("> ", "> ", text+".")
+	if command == "restore dcs" && found.Outcome == Refuse { // see refusalsHead
+		return quote
+	}
+	return fmt.Sprintf("`requorum %s` %s:\n\n%s", command, verb, quote)
 }
+
+// The page leaves out what a choice only repeats: the dates of backups, and that --at keeps the backup that it names.
+var (
+	backupDate = regexp.MustCompile(` of [\d-]+T[\d:]+Z`)
+	onlyBackup = regexp.MustCompile(`^backup (\w+) of \S+ \(revision \d+\)$`)
+)
 
 func describeOffer(d Decision) string {
 	if d.Offer == nil {
@@ -95,9 +107,12 @@ func describeOffer(d Decision) string {
 		if strings.HasPrefix(text, "--") || strings.HasPrefix(text, "requorum ") {
 			text = "`" + text + "`"
 		}
+		if kept := onlyBackup.FindStringSubmatch(c.Keeps); kept != nil && strings.Contains(text, "--at "+kept[1]) {
+			c.Keeps = ""
+		}
 		for _, part := range [][2]string{{", if ", c.If}, {". Keeps ", c.Keeps}, {". Loses ", c.Loses}, {"; ", c.Note}} {
 			if part[1] != "" {
-				text += part[0] + part[1]
+				text += part[0] + backupDate.ReplaceAllString(part[1], "")
 			}
 		}
 		list.WriteString(wrap(fmt.Sprintf("%d. ", i+1), "   ", text+"."))
