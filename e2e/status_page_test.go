@@ -69,7 +69,7 @@ func statuses() map[string]daemon.Status {
 	troubled.Clusters = []daemon.ClusterState{calm("dcs"), held, none, {Cluster: "other", Role: daemon.Follower},
 		{Cluster: "soon", Role: daemon.Leader}, sick}
 	troubled.Alerts = []daemon.Alert{
-		{Cluster: sick.Cluster, Since: *ago(3 * time.Hour), Problem: problem.Problem{Name: "backup_age",
+		{Cluster: sick.Cluster, Since: *ago(3 * time.Hour), Problem: problem.Problem{Name: "rpo",
 			Severity: problem.Critical, What: "the newest backup is 3h old, and asked for is one each 90m",
 			Advice: "see the log of serve for runs of kind snapshot"}},
 		{Cluster: sick.Cluster, Since: *ago(time.Hour), Problem: problem.Problem{Name: "drill_failed",
@@ -100,7 +100,7 @@ func statuses() map[string]daemon.Status {
 func TestStatusPage(t *testing.T) {
 	need.Tier(t, need.Test)
 	b := newBrowser(t)
-	for _, name := range etcdtest.Variations([]string{"troubled", "nothing"}, "one", "twelve", "well", "many") {
+	for _, name := range etcdtest.Variations([]string{"troubled", "nothing", "one"}, "twelve", "well", "many") {
 		status := statuses()[name]
 		page, err := status.Page()
 		if err != nil {
@@ -116,6 +116,10 @@ func TestStatusPage(t *testing.T) {
 		if cards := ask[int](b, "document.querySelectorAll('section[data-cluster]').length"); cards != len(
 			status.Clusters) {
 			t.Errorf("%s: %d cards for %d clusters", name, cards, len(status.Clusters))
+		}
+		const unused = "document.querySelector('.clusters').offsetWidth - document.querySelector('section').offsetWidth"
+		if name == "one" && ask[int](b, unused) != 0 {
+			t.Error("the only cluster does not fill the width of the page")
 		}
 		if every := ask[string](b, "document.querySelector('meta[http-equiv=refresh]').content"); every != "30" {
 			t.Errorf("%s: the page is asked for anew every %q seconds", name, every)

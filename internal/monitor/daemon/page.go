@@ -71,8 +71,8 @@ func (s Status) render(text string, data any) ([]byte, error) {
 		"classOf": classOf,
 		"excerpt": excerpt,
 		"refresh": pageRefresh.Seconds,
-		"runbook": func(a Alert) string { return runbook(a.Name, s.cluster(a.Cluster).Quorum) },
-	}).Parse(styleText + partsText + text)
+		"runbook": func(a Alert) runbook { return findRunbook(a, s.cluster(a.Cluster).Quorum) },
+	}).Parse(styleText + partsText + runbookText + text)
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +156,8 @@ func (v statusView) state() (text, class string) {
 	case len(lost) > 0:
 		return "No quorum in " + catalog.Count(len(lost), "cluster"), "bad"
 	case len(v.Alerts) > 0:
-		return countBySeverity(v.Alerts), classOf(v.Alerts)
+		problems := v.Problems()
+		return countBySeverity(problems), classOf(problems)
 	case v.Down != "":
 		return "Schedules are not followed", "fair"
 	case slices.ContainsFunc(cards, card.hasAgentProblem):
@@ -177,10 +178,10 @@ func (v statusView) state() (text, class string) {
 }
 
 // countBySeverity returns the numbers of problems, such as "1 critical, 2 warnings".
-func countBySeverity(alerts []Alert) string {
+func countBySeverity(problems []incident) string {
 	counts := map[problem.Severity]int{}
-	for _, a := range alerts {
-		counts[a.Severity]++
+	for _, p := range problems {
+		counts[p.Severity]++
 	}
 	var parts []string
 	for _, s := range []problem.Severity{problem.Critical, problem.Warning, problem.Unknown} {
@@ -196,24 +197,30 @@ func countBySeverity(alerts []Alert) string {
 }
 
 // classOf returns the colour for open problems.
-func classOf(alerts []Alert) string {
-	if slices.ContainsFunc(alerts, func(a Alert) bool { return a.Severity == problem.Critical }) {
+func classOf(problems []incident) string {
+	if slices.ContainsFunc(problems, func(p incident) bool { return p.Severity == problem.Critical }) {
 		return "bad"
 	}
-	if len(alerts) > 0 {
+	if len(problems) > 0 {
 		return "fair"
 	}
 	return "good"
 }
 
-// Problems returns all open problems, the worst first, and causes before what they explain.
-func (v statusView) Problems() []Alert { return worstFirst(v.Alerts) }
+// Problems returns the incidents of all clusters and of the service. The worst one comes first, and shows its runbook.
+func (v statusView) Problems() []incident {
+	all := v.groupByCause(v.Alerts)
+	if len(all) > 0 {
+		all[0].IsRunbookOpen = true
+	}
+	return all
+}
 
 // Cards returns the clusters, those with the worst problems first.
 func (v statusView) Cards() []card {
 	var cards []card
 	for _, c := range v.Clusters {
-		cards = append(cards, card{ClusterState: c, Problems: v.problemsOf(c.Cluster)})
+		cards = append(cards, card{ClusterState: c, Problems: v.groupByCause(v.problemsOf(c.Cluster))})
 	}
 	rank := func(c card) int {
 		if c.Quorum == QuorumLost {
@@ -231,7 +238,7 @@ func (v statusView) Cards() []card {
 // card is one cluster.
 type card struct {
 	ClusterState
-	Problems []Alert
+	Problems []incident
 }
 
 // Mine reports whether this replica works for the cluster. Only then it knows the state of the cluster.
@@ -282,18 +289,29 @@ func (c card) Database() string {
 	return fmt.Sprintf("%s, %.0f %% of the quota of %s", catalog.Size(m.Size), 100*share(m), catalog.Size(m.Quota))
 }
 
+// Periods returns the ranges, the newest first. That one includes what capture has stored since the last listing.
+func (c card) Periods() catalog.Ranges {
+	all := slices.Clone(c.Ranges)
+	slices.Reverse(all)
+	if len(all) == 0 || c.StoredUntil == nil {
+		return all
+	}
+
+	if newest := &all[0]; newest.State == catalog.RangeExact && c.StoredUntil.After(newest.Until) {
+		newest.Until = *c.StoredUntil
+	}
+	return all
+}
+
 // Restorable describes the newest period of which the backups contain every revision. There must be ranges.
 func (c card) Restorable() string {
-	r := c.Ranges[len(c.Ranges)-1]
+	r := c.Periods()[0]
 	if r.State != catalog.RangeExact {
 		return "unknown"
 	}
-	if c.StoredUntil != nil && c.StoredUntil.After(r.Until) {
-		r.Until = *c.StoredUntil
-	}
 	text := when(r.Until)
 	if from := when(r.From); from != text {
-		text = from + " to " + text
+		text = from + " to\n" + text
 	}
 	if len(c.Ranges) > 1 {
 		text += ", and some earlier times"

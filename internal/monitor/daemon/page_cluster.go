@@ -25,7 +25,6 @@ type clusterView struct {
 
 	// The newest come first.
 	Backups                    []catalog.Snapshot
-	Ranges                     catalog.Ranges
 	Failures, Restores, Drills []event
 
 	OlderFailures int // how many are not shown
@@ -44,21 +43,15 @@ func (a API) clusterPage(w http.ResponseWriter, r *http.Request) {
 	v.Drills, v.DrillsError = u.drillEvents(r.Context(), c.Repository)
 	s := a.status()
 	v.Now, v.Down = s.Now, s.Down
-	v.Card = card{s.cluster(c.Name), s.problemsOf(c.Name)}
-	for _, p := range s.problemsOf("") { // the service reports each store once for all clusters
-		if p.Name == Stores && v.Card.hasStoreProblem() {
-			v.Card.Problems = worstFirst(append(v.Card.Problems, p))
-		}
-	}
+	v.Card = s.detailedCard(c.Name)
 	if stored := u.current().Stored; stored != nil {
 		v.Stored = *stored
 		if s.Now.Sub(stored.At) > retryInterval { // the next refresh shows what people have done by hand
 			signal(u.listNow)
 		}
 	}
-	v.Backups, v.Ranges = slices.Clone(v.Stored.Backups), slices.Clone(v.Stored.Ranges)
+	v.Backups = slices.Clone(v.Stored.Backups)
 	slices.SortFunc(v.Backups, func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
-	slices.Reverse(v.Ranges)
 	v.Restores, v.Failures = restoreEvents(c, v.Stored.Restores), u.failureEvents(v.Stored.failures, s.Now)
 	if n := len(v.Failures); n > shownFailures {
 		v.Failures, v.OlderFailures = v.Failures[:shownFailures], n-shownFailures
@@ -70,6 +63,23 @@ func (a API) clusterPage(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	writePage(w, page)
+}
+
+// detailedCard returns a cluster for its own page, which also shows the problem of its stores, and every runbook.
+func (s Status) detailedCard(cluster string) card {
+	c := card{ClusterState: s.cluster(cluster)}
+	alerts := s.problemsOf(cluster)
+	for _, a := range s.problemsOf("") { // the service reports each store once for all clusters
+		if a.Name == Stores && c.hasStoreProblem() {
+			alerts = append(alerts, a)
+		}
+	}
+
+	c.Problems = s.groupByCause(alerts)
+	for i := range c.Problems {
+		c.Problems[i].IsRunbookOpen = true
+	}
+	return c
 }
 
 // drillPage shows the stored report of a drill.

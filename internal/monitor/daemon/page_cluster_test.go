@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"os"
-	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -72,7 +70,7 @@ func TestPagesBeginWithState(t *testing.T) {
 			`"bad">dcs: no quorum`, "quota unknown")
 		pageShows(t, s, "/", `"bad">No quorum in 1 cluster`)
 		observe(&Observation{Quorum: QuorumLost, Problems: []problem.Problem{{Name: quorum, What: "2 are down"}}},
-			"no quorum", "2 are down", "alerts.md#the-quorum-is-lost", "Members")
+			"no quorum", "2 are down", " open>", "Start no member yet", "Members")
 	})
 }
 
@@ -123,7 +121,7 @@ func TestClusterPageShowsPast(t *testing.T) {
 		down.Store(true)
 		pageShows(t, s, "/clusters/dcs") // requests a listing
 		synctest.Wait()
-		pageShows(t, s, "/clusters/dcs", "#a-store-is-unreachable", "Failed runs", errOdd.Error(), "unknown",
+		pageShows(t, s, "/clusters/dcs", "Runbook: stores", "Failed runs", errOdd.Error(), "unknown",
 			"Restores", "unknown", "Drills", "unknown", "Backups")
 	})
 }
@@ -144,24 +142,18 @@ func TestPageShowsTimesAndEncryption(t *testing.T) {
 	}
 }
 
-// Each problem in the runbook links to a section that exists, and that the runbook names for the problem.
-func TestRunbookLinks(t *testing.T) {
-	data, err := os.ReadFile("../../../docs/alerts.md")
-	if err != nil {
-		t.Fatal(err)
+// Capture stores changes between two listings. The summary and the table must show the same end.
+func TestRestorableHasOneEnd(t *testing.T) {
+	now := time.Date(2026, 11, 22, 9, 0, 0, 0, time.UTC)
+	listed, captured := now.Add(-time.Minute), now.Add(-time.Second)
+	c := ClusterState{Role: Leader, Backups: new(1), StoredUntil: &captured,
+		Ranges: catalog.Ranges{{State: catalog.RangeExact, From: now.Add(-time.Hour), Until: listed}}}
+
+	page, err := Status{Now: now}.render(clusterText, clusterView{Card: card{ClusterState: c}})
+	if strings.Count(string(page), when(captured)) != 2 || strings.Contains(string(page), when(listed)) {
+		t.Errorf("want the end %s twice: %v\n%s", when(captured), err, page)
 	}
-	index, _, _ := strings.Cut(string(data), "\n## ")
-	_, others, _ := strings.Cut(string(data), "\n## Other problems")
-	headings := strings.ReplaceAll(strings.ToLower(string(data)), " ", "-")
-	for _, m := range regexp.MustCompile("[|,] `([a-z_]+)`").FindAllStringSubmatch(index+others, -1) {
-		for _, q := range []Quorum{QuorumUnknown, QuorumExists, QuorumLost} {
-			_, section, _ := strings.Cut(runbook(m[1], q), "#")
-			name := "`" + strings.Replace(m[1], "member_down", quorum, 1) + "`"
-			fits := regexp.MustCompile("#"+section+".*"+name).MatchString(index) ||
-				section == "other-problems" && strings.Contains(others, name)
-			if !fits || !strings.Contains(headings, "\n##-"+section+"\n") {
-				t.Errorf("%s links to #%s", m[1], section)
-			}
-		}
+	if !c.Ranges[0].Until.Equal(listed) {
+		t.Error("the page has changed the listing")
 	}
 }

@@ -34,7 +34,7 @@ func TestPageEscapes(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, word := range []string{"<script", "<img", "http://", "https://"} {
-		if strings.Contains(strings.ReplaceAll(string(page), `<a href="`+runbookURL, ""), word) {
+		if strings.Contains(string(page), word) {
 			t.Errorf("%s stands in the page:\n%s", word, page)
 		}
 	}

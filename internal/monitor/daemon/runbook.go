@@ -2,11 +2,22 @@ package daemon
 
 import (
 	"cmp"
+	_ "embed"
 	"strings"
 )
 
-// runbookURL is the page that the rules for Prometheus name, too.
-const runbookURL = "https://github.com/requorum/requorum/blob/main/docs/alerts.md"
+// runbookText has the sections of docs/alerts.md as a template, so that the pages need no other server in an outage.
+// TestRunbookIsCurrent writes it.
+//
+//go:embed runbook.html
+var runbookText string
+
+// A runbook selects what the manual advises for a problem.
+type runbook struct {
+	Section string // the anchor of a heading in docs/alerts.md
+	Problem string // selects a row in the section "Other problems"
+	Cluster string // the name in its commands
+}
 
 // runbookSections are the sections of the runbook by the names of problems.
 var runbookSections = map[string]string{
@@ -39,8 +50,9 @@ var runbookSections = map[string]string{
 	"not_watched":       "a-cluster-is-not-watched",
 }
 
-// runbook returns the URL that explains what to do about a problem of a cluster with this quorum.
-func runbook(name string, q Quorum) string {
+// findRunbook returns the runbook for a problem of a cluster with this quorum.
+func findRunbook(a Alert, q Quorum) runbook {
+	name := a.Name
 	section := cmp.Or(runbookSections[name], "other-problems")
 	switch {
 	case strings.HasSuffix(name, failedName("")), strings.HasSuffix(name, partlyName("")):
@@ -53,5 +65,5 @@ func runbook(name string, q Quorum) string {
 	default:
 		section = "members-cannot-be-asked"
 	}
-	return runbookURL + "#" + section
+	return runbook{Section: section, Problem: name, Cluster: cmp.Or(a.Cluster, "CLUSTER")}
 }

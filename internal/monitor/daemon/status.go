@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -264,7 +263,7 @@ func (s Status) cluster(name string) ClusterState {
 	return ClusterState{Cluster: name}
 }
 
-// problemsOf returns the problems of a cluster, or with "" of the service itself, in the order of worstFirst.
+// problemsOf returns the problems of a cluster, or with "" of the service itself.
 func (s Status) problemsOf(cluster string) []Alert {
 	var found []Alert
 	for _, a := range s.Alerts {
@@ -272,13 +271,5 @@ func (s Status) problemsOf(cluster string) []Alert {
 			found = append(found, a)
 		}
 	}
-	return worstFirst(found)
-}
-
-// worstFirst sorts problems by severity. Causes come before the problems that they explain.
-func worstFirst(problems []Alert) []Alert {
-	return slices.SortedStableFunc(slices.Values(problems), func(a, b Alert) int {
-		return cmp.Or(cmp.Compare(severityRank(a.Severity), severityRank(b.Severity)),
-			cmp.Compare(min(len(a.Cause), 1), min(len(b.Cause), 1)))
-	})
+	return found
 }
