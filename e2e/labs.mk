@@ -50,7 +50,7 @@ TIER      := nightly
 ONLY      :=
 
 LAB_TARGETS := test-thorough bench-requests soak chaos incidents lab lab-danger lab-docker lab-hosts lab-live-drills \
-               lab-kubernetes lab-stores lab-release states installations
+               lab-kubernetes lab-stores lab-release states installations lab-ansible
 $(LAB_TARGETS): export REQUORUM_TIER := $(TIER)
 
 .PHONY: $(LAB_TARGETS) nightly bench bench-fast bench-disk fuzz stories docker kubernetes manifests
@@ -64,7 +64,7 @@ test-thorough: packages servers $(GOTESTSUM) ## the tests outside of the labs, w
 	  -- $(TESTFLAGS) -timeout 55m -skip '^Test(Soak|LabStores.*|RequestsOfADay)$$'
 
 lab-hosts: packages servers ## restores over SSH and under systemd, with the longest cases (root, Debian; RUN=regexp)
-	$(GO) test -v $(TESTFLAGS) -timeout 55m -run '$(value RUN)' -skip '^Test(Incidents|Installations|Pairs|Year|LiveDrills|States|Release.*)$$' ./e2e/hosts
+	$(GO) test -v $(TESTFLAGS) -timeout 55m -run '$(value RUN)' -skip '^Test(Ansible|Incidents|Installations|Pairs|Year|LiveDrills|States|Release.*)$$' ./e2e/hosts
 
 bench: bench-fast ## bench-fast and bench-disk, then random histories against real etcd (HISTORIES=40)
 	@e2e/bench/on-disk.sh $(MBPS) '$(BENCH)' || [ $$? = 3 ] # 3: this machine cannot slow a disk down
@@ -158,6 +158,10 @@ installations: packages servers docker kubernetes ## set-up, lost data dirs and 
 	REQUORUM_LAB_RELEASE='$(VERSION)' REQUORUM_LAB_PAIRS='$(PAIRS)' $(IN_DOCKER) $(IN_KUBERNETES) \
 	  $(GO) test -v $(TESTFLAGS) -timeout $(if $(PAIRS),8h,55m) \
 	  -run '^Test$(if $(PAIRS),Pairs,Installations)$$/($(value RUN))' ./e2e/hosts
+
+lab-ansible: packages servers ## the manual's play for Ansible, repeated on a systemd host (root, Debian)
+	$(MAKE) --no-print-directory -s deb ARCHS=$(ARCH)
+	REQUORUM_LAB_RELEASE='$(VERSION)' $(GO) test -v $(TESTFLAGS) -timeout 30m -run '^TestAnsible$$' ./e2e/hosts
 
 states: SEED := 1
 states: packages servers ## `requorum repair` in 110 states of the model, built on systemd hosts (root; SEED=1; RUN=regexp)
