@@ -45,6 +45,8 @@ type PatroniNode struct {
 	Promoted  time.Time       // when its newest timeline began, or the zero time
 	// Forks has the LSN at which its newest timeline has left the one before, by the number of the newest. It may be nil.
 	Forks map[int64]uint64
+	// Slotless reports that the data directory has no replication slot. It is false if that is unknown.
+	Slotless bool
 }
 
 // Seeds are what the programs of the configured agents must find in a new, empty cluster.

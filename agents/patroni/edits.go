@@ -111,7 +111,10 @@ func (t *scopeEdits) holdScope(known baseline, newer []byte) {
 		}
 		config = newer
 	case !h.Unused:
-		config, whose = with(protectSlots(config), "pause", nil), whose+", with ignore_slots"
+		if known.mayHaveSlots(h.Accepted) {
+			config, whose = protectSlots(config), whose+", with ignore_slots"
+		}
+		config = with(config, "pause", nil)
 		if known.isPaused() {
 			config = with(config, "pause", []byte("true"))
 		} else if parseConfig(withoutHold(t.value("config"))).isPaused() {

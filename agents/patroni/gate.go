@@ -114,6 +114,8 @@ type baseline struct {
 	Fork *gap `json:"fork,omitempty"`
 	// Silence is nil if a node has answered the plan.
 	Silence *silence `json:"silence,omitempty"`
+	// Slotless is empty if a node has answered the plan.
+	Slotless slotCensus `json:"slotless,omitzero"`
 	// Gone are the machines that the plan gives up. They only change its text.
 	Gone machines `json:"gone,omitempty"`
 	// Hostless reports that no disk can be read, so that every node must report before one is released.
@@ -245,6 +247,7 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 			known.Unused = !mayBeUsed
 			disks := a.readSilentDisks(ctx, answers, where.PatroniNodes)
 			known.Silence = judgeSilence(answers, disks, s, known.newestStored())
+			known.Slotless = findSlotless(answers, disks)
 		}
 	}
 	if err := ctx.Err(); err != nil {

@@ -231,7 +231,7 @@ func (r *release) end(s *sample, h hold, nodes []contender) ([]agents.Change, st
 			return nil, "waits for " + n.label + " to register"
 		}
 	}
-	if r.done.KeysInDoubt || !slices.Contains(r.read, leader.URL) {
+	if r.mustKeepSlots(h, leader) {
 		own := withoutHold(s.scope.value("config"))
 		h.Ignores, r.protects = parseConfig(protectSlots(own)).own("ignore_slots"), !protectsSlots(own)
 	}

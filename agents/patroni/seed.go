@@ -120,6 +120,10 @@ const unreadNote = shortUnreadNote + advice.InDetail + "the settings cannot be r
 	"--patroni-config SCOPE=FILE takes them from a node's patroni.dynamic.json: copy that file before you start its " +
 	"Patroni, which overwrites it"
 
+// slotlessNote replaces unreadNote if no node has a replication slot.
+const slotlessNote = shortUnreadNote + advice.InDetail + "the settings cannot be read from every node, or differ. " +
+	"No node has a replication slot, so Patroni creates those that the settings name"
+
 const protectedNote = "The restore sets ignore_slots, so that Patroni keeps the replication slots that they do not " +
 	"name: check the settings with `patronictl edit-config`, and remove it there"
 
@@ -140,14 +144,20 @@ func (a *Scope) newerSettings(ctx context.Context, opt agents.Options) (seed age
 	case inEtcd.protectsMore(onNodes): // neither the time of a file nor that of a node which has hung excludes that
 		versions, differ = append(versions, own), true
 	}
+
+	guard, note := protect, unreadNote
+	if !known.mayHaveSlots(accepts(opt, strings.TrimSuffix(a.dir, "/"))) {
+		guard, note = protectCommits, slotlessNote
+	}
+
 	switch {
 	case last.config == nil && known.Keyless:
 		return agents.Seed{}, ctx.Err()
 	case last.config == nil:
-		return agents.Seed{Note: unreadNote, ShortNote: shortUnreadNote}, ctx.Err()
+		return agents.Seed{Note: note, ShortNote: shortUnreadNote}, ctx.Err()
 	case unread || differ:
-		last.config = protect(last.config, versions)
-		seed.Note, seed.ShortNote = unreadNote, shortUnreadNote
+		last.config = guard(last.config, versions)
+		seed.Note, seed.ShortNote = note, shortUnreadNote
 	}
 	seed.Keys = map[string][]byte{a.dir + "config": last.config}
 	return seed, ctx.Err()

@@ -107,8 +107,13 @@ func protectSlots(value []byte) []byte {
 
 // protect returns a config that drops no slot, and has synchronous mode on if any of the versions has.
 func protect(value []byte, versions []version) []byte {
+	return protectSlots(protectCommits(value, versions))
+}
+
+// protectCommits returns a config that has synchronous mode on if any of the versions has.
+func protectCommits(value []byte, versions []version) []byte {
 	h, held := holdOf(value)
-	if value = protectSlots(withoutHold(value)); held && h.isOpen() { // the next hold must know that
+	if value = withoutHold(value); held && h.isOpen() { // the next hold must know that
 		value = hold{Primaries: h.Primaries, Findings: h.Findings, Nodes: h.Nodes, Size: h.Size}.mark(value)
 	}
 	for _, v := range versions {

@@ -155,9 +155,11 @@ func (p *patroniLayout) backUpPostgres() {
 }
 
 func (p *patroniLayout) loseData() {
-	p.shell(stopEtcd+"; rm -r "+p.etcdData+"/*", p.nodes...)
+	p.wipeEtcd()
 	p.needsBackup = true
 }
+
+func (p *patroniLayout) wipeEtcd() { p.shell(stopEtcd+"; rm -r "+p.etcdData+"/*", p.nodes...) }
 
 // comeBack restores PostgreSQL on a machine that did not lead. The restore must name the loss of its last rows.
 func (p *patroniLayout) comeBack() {
@@ -168,15 +170,12 @@ func (p *patroniLayout) comeBack() {
 	p.shell("systemctl start patroni", p.nodes...)
 
 	rebuilt := p.rebuild().Exits(p.t, command.ExitAgents, isRebuilt...)
-	if !says(rebuilt, "DATA LOSS SUSPECTED") || !says(rebuilt, "ignore_slots=null") {
-		p.t.Fatal("the last lines must name the lost rows and the kept slots")
+	if !says(rebuilt, "DATA LOSS SUSPECTED") || says(rebuilt, "ignore_slots") {
+		p.t.Fatal("the last lines must name the lost rows, and a base backup has no slots to keep")
 	}
 	for _, question := range []string{"the old machines of", "accepts this loss"} {
 		if asked := strings.Count(rebuilt.Stderr, question); asked != 1 {
 			p.t.Errorf("%d questions about %q", asked, question)
 		}
 	}
-
-	p.placeholders = append(p.placeholders, " main", " "+p.scope)
-	p.leftToDo = instructions{lostPage, []string{"patronictl edit-config main --set ignore_slots=null --force"}}
 }

@@ -26,6 +26,8 @@ type PatroniNode struct {
 	Promoted time.Time       `json:"promoted,omitzero"`           // when its newest timeline began
 	// Forks has the LSN at which its newest timeline has left the one before, by the number of the newest.
 	Forks map[int64]uint64 `json:"forks,omitempty"`
+	// Slotless reports that the data directory has no replication slot. It is false if that is unknown.
+	Slotless bool `json:"slotless,omitempty"`
 }
 
 // patroniFiles are where packages have the configuration of a Patroni that does not run.

@@ -86,6 +86,15 @@ func TestPatroniNodes(t *testing.T) {
 		time.Since(n.Saved) > time.Hour || n.SystemID != "7434512345678901234" || n.Problem != "" {
 		t.Errorf("the node is %+v", n)
 	}
+
+	write("pg/pg_replslot/feed/state", nil)
+	if find().Slotless {
+		t.Error("the slot is not seen")
+	}
+	if err := os.RemoveAll(filepath.Join(dir, "pg/pg_replslot/feed")); err != nil || !find().Slotless {
+		t.Errorf("an empty pg_replslot counts as a slot: %v", err)
+	}
+
 	write("pg/standby.signal", nil)
 	if n = find(); n.Timeline != 1 || !n.Standby {
 		t.Errorf("the standby is %+v", n)

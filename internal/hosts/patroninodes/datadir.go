@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -31,6 +32,7 @@ func readDataDir(n *agents.PatroniNode, as procs.Account, dataDir string) {
 	}
 	id, iderr := readSystemID(as, dataDir)
 	n.SystemID = id
+	n.Slotless = isSlotless(as, dataDir)
 	readWALDir(n, as, dataDir)
 	for _, name := range []string{"standby.signal", "recovery.signal", "recovery.conf", "backup_label"} {
 		if _, err := as.ReadFile(filepath.Join(dataDir, name)); !errors.Is(err, fs.ErrNotExist) {
@@ -40,6 +42,18 @@ func readDataDir(n *agents.PatroniNode, as procs.Account, dataDir string) {
 	if err := errors.Join(err, iderr); err != nil {
 		n.Problem = err.Error()
 	}
+}
+
+// isSlotless reports whether a data dir is known to have no replication slot. Each slot is a directory in pg_replslot.
+func isSlotless(as procs.Account, dataDir string) bool {
+	dir, err := as.Open(filepath.Join(dataDir, "pg_replslot"))
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	defer dir.Close()
+
+	_, err = dir.Readdirnames(1)
+	return errors.Is(err, io.EOF)
 }
 
 // readWALDir adds what the names and times of the files in pg_wal show.

@@ -1,0 +1,49 @@
+package patroni
+
+import (
+	"slices"
+
+	"github.com/requorum/requorum/agents"
+)
+
+// A slotCensus lists the nodes whose disks showed no replication slot before etcd opened, by their URLs. A base backup
+// has no slots, so after its restore ignore_slots has nothing to protect from outdated settings.
+type slotCensus struct {
+	WithData []string `json:"with_data,omitempty"`
+	Empty    []string `json:"empty,omitempty"` // they have no database either
+}
+
+// findSlotless returns the census of disks, which are in the order of answers.
+func findSlotless(answers []answer, disks []agents.PatroniNode) (c slotCensus) {
+	for i, w := range answers {
+		switch {
+		case !disks[i].Slotless:
+		case disks[i].SystemID != "":
+			c.WithData = append(c.WithData, w.base)
+		default:
+			c.Empty = append(c.Empty, w.base)
+		}
+	}
+	return c
+}
+
+// mayHaveSlots reports whether any node may have a replication slot. An empty node may have one on a volume that is not
+// mounted. Like a node without an address, it counts unless the missing nodes are given up.
+func (b baseline) mayHaveSlots(areMissingGivenUp bool) bool {
+	hasMissing := len(b.Slotless.Empty)+len(b.Unasked) > 0
+	if len(b.Slotless.WithData) == 0 || (hasMissing && !areMissingGivenUp) {
+		return true
+	}
+
+	return slices.ContainsFunc(b.Asked, func(url string) bool {
+		return !slices.Contains(b.Slotless.WithData, url) && !slices.Contains(b.Slotless.Empty, url)
+	})
+}
+
+// mustKeepSlots reports whether ignore_slots must outlast the hold: the leader may have had newer settings than the
+// plan saw, and there may be a slot that only these name.
+func (r *release) mustKeepSlots(h hold, leader contender) bool {
+	mayBeOutdated := r.done.KeysInDoubt || !slices.Contains(r.read, leader.URL)
+	mayHaveSlots := r.base.mayHaveSlots(h.Accepted) || !slices.Contains(r.base.Slotless.WithData, leader.URL)
+	return mayBeOutdated && mayHaveSlots
+}
