@@ -96,44 +96,54 @@ func (w *stopwatch) timeSilentStore() {
 	w.addRow("a silent store, where a start is enough: until the member serves", took, 0, oneStoreTimeout)
 }
 
-// timeByHand restores with etcd's own tools, on all hosts at once, and returns for how long etcd is away. The machines
-// are of no use afterwards.
-func (w *stopwatch) timeByHand(running layout) time.Duration {
+// timeByHand measures for how long a restore by hand takes etcd away. The machines are of no use afterwards.
+func (w *stopwatch) timeByHand(running layout) {
 	if w.trial == nil {
-		return 0
+		return
 	}
-	const snapshot = "/root/snapshot.db"
-	w.requorum("export", "dcs", "-f", snapshot).Exits(w.t, command.ExitOK)
-	// The store must not learn of the cluster that follows.
-	w.shell("systemctl kill --kill-who=main -s KILL requorum; systemctl stop requorum requorum-readiness.timer", w.all[0])
-	var peers []string
-	for n, h := range w.all {
-		peers = append(peers, fmt.Sprintf("%s%d=https://%s:2380", w.trial.member, n+1, h.addr))
-		h.file(w.t, snapshot, w.all[0].read(w.t, snapshot), 0o600)
-		must(w.t, "cp", etcdtest.Binary(w.t, "etcdutl", etcdtest.Latest), h.disk("root", "/root"))
-	}
+	w.prepareByHand()
+
 	what := "replacing an etcd that serves clients: stop and start"
 	if !w.trial.hasPatroni {
 		what = "all data dirs lost: until etcd serves"
 		running.loseData()
 	}
+	w.addRow(what, w.compared, w.timeOutage(w.restoreByHand), quarterOfByHand)
+}
+
+const snapshotByHand = "/root/snapshot.db"
+
+// prepareByHand gives each machine a snapshot and etcdutl. It ends the service, because the store must not learn of the
+// cluster that follows.
+func (l *life) prepareByHand() {
+	l.requorum("export", "dcs", "-f", snapshotByHand).Exits(l.t, command.ExitOK)
+	l.shell("systemctl kill --kill-who=main -s KILL requorum; systemctl stop requorum requorum-readiness.timer", l.all[0])
+	for _, h := range l.all {
+		h.file(l.t, snapshotByHand, l.all[0].read(l.t, snapshotByHand), 0o600)
+		must(l.t, "cp", etcdtest.Binary(l.t, "etcdutl", etcdtest.Latest), h.disk("root", "/root"))
+	}
+}
+
+// restoreByHand restores with etcd's own tools, on all hosts at once.
+func (w *stopwatch) restoreByHand() {
+	var peers []string
+	for n, h := range w.all {
+		peers = append(peers, fmt.Sprintf("%s%d=https://%s:2380", w.trial.member, n+1, h.addr))
+	}
 	restore := fmt.Sprintf(`rm -rf %[1]s
 		/root/etcdutl snapshot restore %[2]s --data-dir %[1]s --initial-cluster %[3]s \
 			--name "${1%%=*}" --initial-advertise-peer-urls "${1#*=}"
-		chown -R %[4]s: %[1]s`, debianData, snapshot, strings.Join(peers, ","), w.trial.user)
-	byHand := w.timeOutage(func() {
-		for _, script := range []string{w.trial.stop, restore, w.trial.start} {
-			var started []*command.Command
-			for n, h := range w.all {
-				started = append(started, command.Start(w.t, h.login(w.t), "bash", "-ec", script, "bash", peers[n]))
-			}
-			for _, c := range started {
-				c.Wait(w.t).Exits(w.t, command.ExitOK)
-			}
+		chown -R %[4]s: %[1]s`, debianData, snapshotByHand, strings.Join(peers, ","), w.trial.user)
+
+	for _, script := range []string{w.trial.stop, restore, w.trial.start} {
+		var started []*command.Command
+		for n, h := range w.all {
+			started = append(started, command.Start(w.t, h.login(w.t), "bash", "-ec", script, "bash", peers[n]))
 		}
-	})
-	w.addRow(what, w.compared, byHand, quarterOfByHand)
-	return byHand
+		for _, c := range started {
+			c.Wait(w.t).Exits(w.t, command.ExitOK)
+		}
+	}
 }
 
 // timeLastQuestion switches two machines off for good, and declines their repair at its last question.

@@ -113,8 +113,6 @@ type life struct {
 	placeholders []string // pairs of a text in the manual and its value here, beside those of the bucket
 	exports      string   // the lines with export that were typed in the present shell
 	effort       effort   // in the present shell
-
-	leftToDo instructions // what the way back has listed for a person; the table counts it, too
 }
 
 // An effort is what a person has spent. Lines with export are not counted.
@@ -127,14 +125,20 @@ func (e effort) String() string {
 	return fmt.Sprintf("%d / %d / %.0f s", e.commands, e.edits, e.took.Seconds())
 }
 
-// play returns the cells of the installation in the table.
-func (l *life) play(watch *stopwatch) (cells []string) {
+// install boots the first machines and the store, and returns when the client works.
+func (l *life) install() layout {
 	i := l.installation
 	l.all = l.bootDebians(l.t, i.system(l.t), i.equipment(l.t), i.hosts)
 	l.t.Cleanup(l.logAfterFailure)
 	l.startS3(l.t, "incidents-secret")
 	l.prepareMachines()
-	running := i.install(l)
+	return i.install(l)
+}
+
+// play returns the cells of the installation in the table.
+func (l *life) play(watch *stopwatch) (cells []string) {
+	i := l.installation
+	running := l.install()
 	running.prove()
 
 	l.follow(i.setUp)
@@ -165,7 +169,6 @@ func (l *life) play(watch *stopwatch) (cells []string) {
 	if l.effort.commands != 2+i.repetitions || l.effort.edits > 0 {
 		l.t.Errorf("the way back must take two commands, %d repetitions and no edit: %s", i.repetitions, l.effort)
 	}
-	l.follow(l.leftToDo)
 	cells = append(cells, l.logOut())
 	l.proveAll(running)
 	watch.timeLastQuestion()
@@ -315,6 +318,11 @@ func (l *life) proveAll(running layout) {
 	l.shell("for u in requorum requorum-readiness.timer; do systemctl is-enabled $u; systemctl is-active $u; done",
 		l.all[0])
 	l.await(func(command.Result) bool { return true }, "check", "dcs")
+	l.awaitCapture(written)
+}
+
+// awaitCapture waits until the service has stored all that was written before a time.
+func (l *life) awaitCapture(written time.Time) {
 	l.await(func(r command.Result) bool {
 		var checked struct {
 			Capture struct {

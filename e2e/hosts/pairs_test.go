@@ -12,8 +12,8 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
-// This file measures how long a repair of lost data dirs lets people and clients wait, beside the last release. Times
-// are printed, and never asserted.
+// This file measures how long a repair of lost data dirs lets people and clients wait, beside the last release or a
+// restore by hand. Times are printed, and never asserted.
 
 // A moment ends a wait that begins with the start of repair.
 type moment string
@@ -24,67 +24,107 @@ const (
 	untilFirstRow moment = "the first row through HAProxy"
 	untilNewPod   moment = "a new pod is ready"
 	untilEnd      moment = "the command ends"
-	untilByHand   moment = "by hand, without requorum: etcd serves"
 )
 
 // repairTimes are the times of one repair.
 type repairTimes map[moment]time.Duration
 
-// A pairedTrial is an outage that both programs repair.
+// A pairedTrial is an outage that two contenders end in turn, on the same machines.
 type pairedTrial struct {
 	name         string // without a comma, because it becomes a part of the options of a mount
 	installation installation
+	prepare      string // a script for the first machine; can be empty
 	moments      []moment
 	repair       func(*life, layout) repairTimes // loses the data, and repairs
+	// byHand does the same without requorum. It is nil if the last release is the baseline.
+	byHand func(*life, layout) repairTimes
 }
 
 // pairedTrials has Pigsty for Patroni, because its etcd has the default timers.
 func pairedTrials() []pairedTrial {
+	const withFailsafe = "patronictl edit-config --force --set loop_wait=10 --set failsafe_mode="
 	return []pairedTrial{
-		{"Patroni with failsafe off", pigsty, []moment{untilQuestion, untilFirstRow, untilEnd},
-			func(l *life, running layout) repairTimes { return l.timePatroni(running, "false") }},
-		{"Patroni with failsafe on", pigsty, []moment{untilQuestion, untilEnd},
-			func(l *life, running layout) repairTimes { return l.timePatroni(running, "true") }},
-		{"kubeadm", kubeadmOn("kubeadm", 1, nil), []moment{untilNewPod, untilEnd}, (*life).timeNewPod},
-		{"Kubespray", kubespray, []moment{untilServing, untilByHand}, (*life).timeServing},
+		{name: "Patroni with failsafe off", installation: pigsty, prepare: withFailsafe + "false",
+			moments: []moment{untilQuestion, untilFirstRow, untilEnd}, repair: (*life).timePatroni},
+		{name: "Patroni with failsafe on", installation: pigsty, prepare: withFailsafe + "true",
+			moments: []moment{untilQuestion, untilEnd}, repair: (*life).timePatroni},
+		{name: "kubeadm", installation: kubeadmOn("kubeadm", 1, nil),
+			moments: []moment{untilNewPod, untilEnd}, repair: (*life).timeNewPod},
+		{name: "Kubespray", installation: kubespray,
+			moments: []moment{untilServing}, repair: (*life).timeServing, byHand: (*life).timeServingByHand},
 	}
 }
 
-// TestPairs gives every repair new machines, which only one program has set up. The two programs take turns in going
-// first.
 func TestPairs(t *testing.T) {
 	pairs, err := strconv.Atoi(need.Provided(t, "REQUORUM_LAB_PAIRS"))
 	if err != nil || pairs < 1 {
 		t.Fatal("PAIRS must be a number from 1")
 	}
 	built := release(need.Provided(t, "REQUORUM_LAB_RELEASE"))
-	const present, released = "present", command.FifthRelease
 
-	table := "| outage | until | " + released + " | present | ratio | worst present | repairs |\n" +
-		strings.Repeat("| --- ", 7) + "|\n"
+	table := "| outage | until | baseline | its time | present | ratio | worst present | repairs |\n" +
+		strings.Repeat("| --- ", 8) + "|\n"
 	for _, trial := range pairedTrials() {
 		t.Run(trial.name, func(t *testing.T) {
-			measured, order := map[string][]repairTimes{}, []string{released, present}
-			for pair := range pairs {
-				for _, program := range order {
-					t.Run(fmt.Sprint(program, "-", pair+1), func(t *testing.T) {
-						l := &life{scene: &scene{t: t, site: newSite(t, 0)}, installation: trial.installation,
-							built: built, administrator: "ann"}
-						found := trial.repair(l, l.setUpWith(program == released))
-						t.Log(found)
-						measured[program] = append(measured[program], found)
-					})
-				}
-				slices.Reverse(order)
-			}
+			l := &life{scene: &scene{t: t, site: newSite(t, 0)}, installation: trial.installation, built: built,
+				administrator: "ann"}
+			running := l.setUpForPairs(trial.prepare)
 
+			name, measure := command.FifthRelease, trial.alternateWithRelease
+			if trial.byHand != nil {
+				name, measure = "by hand", trial.compareWithHand
+			}
+			baseline, present := measure(l, running, pairs)
 			for _, m := range trial.moments {
-				cells := comparePairs(measured[released], measured[present], m)
-				table += fmt.Sprintf("| %s | %s | %s |\n", trial.name, m, cells)
+				table += fmt.Sprintf("| %s | %s | %s | %s |\n", trial.name, m, name, comparePairs(baseline, present, m))
 			}
 		})
 	}
 	t.Log("\nMedians, from the start of repair:\n\n" + table)
+}
+
+// The two programs on the first machine.
+const releasedProgram, presentProgram = "/root/released", "/root/present"
+
+// alternateWithRelease lets the two programs take turns in going first.
+func (p pairedTrial) alternateWithRelease(l *life, running layout, pairs int) (released, present []repairTimes) {
+	measured, order := map[string][]repairTimes{}, []string{releasedProgram, presentProgram}
+	for range pairs {
+		for _, program := range order {
+			measured[program] = append(measured[program], p.timeProgram(l, running, program))
+		}
+		slices.Reverse(order)
+	}
+	return measured[releasedProgram], measured[presentProgram]
+}
+
+// compareWithHand restores by hand last, because that begins a history which the store does not know.
+func (p pairedTrial) compareWithHand(l *life, running layout, pairs int) (byHand, present []repairTimes) {
+	for range pairs {
+		present = append(present, p.timeProgram(l, running, presentProgram))
+	}
+
+	l.prepareByHand()
+	for range pairs {
+		byHand = append(byHand, p.byHand(l, running))
+	}
+	l.t.Log("by hand", byHand)
+	return byHand, present
+}
+
+// timeProgram installs a program, sends it to the other machines as an upgrade does, and times its repair.
+func (p pairedTrial) timeProgram(l *life, running layout, program string) repairTimes {
+	l.installProgram(program)
+	l.requorum("runs", "dcs").Exits(l.t, command.ExitOK)
+	l.awaitCapture(time.Now())
+
+	found := p.repair(l, running)
+	l.t.Log(program, found)
+	return found
+}
+
+func (l *life) installProgram(program string) {
+	l.shell("install "+program+` "$(realpath "$(command -v requorum)")"`, l.all[0])
 }
 
 // comparePairs returns the cells of a moment: both medians, their ratio, the worst present time, and the counts.
@@ -120,23 +160,22 @@ func TestComparePairs(t *testing.T) {
 	}
 }
 
-// setUpWith installs the client and the package, in which the released program can replace the present one. It returns
-// when the service has stored the client's writes.
-func (l *life) setUpWith(isReleased bool) layout {
-	i := l.installation
-	l.all = l.bootDebians(l.t, i.system(l.t), i.equipment(l.t), i.hosts)
-	l.t.Cleanup(l.logAfterFailure)
-	l.startS3(l.t, "incidents-secret")
-	l.prepareMachines()
-	running := i.install(l)
+// setUpForPairs installs the client and the package. The released program writes the configuration, so that both
+// programs can read it, and runs the service.
+func (l *life) setUpForPairs(prepare string) layout {
+	running := l.install()
+	l.shell(prepare, l.all[0])
 
-	for _, line := range i.setUp.commands {
-		l.enter(l.all[0], i.setUp.page, line)
-		if line == installPackage && isReleased {
-			must(l.t, "cp", command.AtCommit(l.t, command.FifthRelease), l.all[0].disk("root", "/root/released"))
-			l.shell(`install /root/released "$(realpath "$(command -v requorum)")"`, l.all[0])
+	setUp := l.installation.setUp
+	for _, line := range setUp.commands {
+		l.enter(l.all[0], setUp.page, line)
+		if line == installPackage {
+			l.shell(`cp "$(command -v requorum)" `+presentProgram, l.all[0])
+			must(l.t, "cp", command.AtCommit(l.t, command.FifthRelease), l.all[0].disk("root", releasedProgram))
+			l.installProgram(releasedProgram)
 		}
 	}
+
 	l.logOut()
 	l.awaitDrill()
 	l.proveAll(running)
@@ -144,13 +183,10 @@ func (l *life) setUpWith(isReleased bool) layout {
 }
 
 // pagingTime is how long an outage lasts before its repair begins. It is longer than Patroni's ttl.
-const pagingTime = 45 * time.Second
+const pagingTime = 35 * time.Second
 
-// timePatroni repairs a scope with Patroni's default timers, and this value of failsafe_mode.
-func (l *life) timePatroni(running layout, failsafe string) repairTimes {
-	l.shell("patronictl edit-config --force --set loop_wait=10 --set failsafe_mode="+failsafe, l.all[0])
-	l.proveAll(running) // all nodes have passed through their loops
-	running.loseData()
+func (l *life) timePatroni(running layout) repairTimes {
+	running.(*patroniLayout).wipeEtcd()
 	time.Sleep(pagingTime)
 
 	found, begun := repairTimes{}, time.Now()
@@ -175,7 +211,8 @@ func (l *life) timePatroni(running layout, failsafe string) repairTimes {
 const newPodScript = `. /mnt/node.sh; export KUBECONFIG=/root/user/kubeconfig
 	until kubectl --request-timeout 2s get serviceaccount app && kubectl run timed --image $pause; do sleep 0.5; done >&2
 	kubectl wait --for condition=Ready --timeout 3m pod/timed >&2
-	date +%s%3N`
+	date +%s%3N
+	kubectl delete pod timed --now >&2`
 
 func (l *life) timeNewPod(running layout) repairTimes {
 	running.loseData()
@@ -191,11 +228,16 @@ func (l *life) timeNewPod(running layout) repairTimes {
 	return found
 }
 
-// timeServing repairs, and then restores the same machines by hand.
 func (l *life) timeServing(running layout) repairTimes {
 	watch := &stopwatch{life: l, trial: l.installation.speed}
 	running.loseData()
-	watch.timeRepair(func() { l.follow(l.installation.repair) })
-	l.proveAll(running)
-	return repairTimes{untilServing: watch.compared, untilByHand: watch.timeByHand(running)}
+	took := watch.timeOutage(func() { l.follow(l.installation.repair) })
+	running.prove()
+	return repairTimes{untilServing: took}
+}
+
+func (l *life) timeServingByHand(running layout) repairTimes {
+	watch := &stopwatch{life: l, trial: l.installation.speed}
+	running.loseData()
+	return repairTimes{untilServing: watch.timeOutage(watch.restoreByHand)}
 }
