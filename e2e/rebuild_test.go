@@ -116,6 +116,33 @@ func TestRebuild(t *testing.T) {
 	m.repair(again...).Exits(t, command.ExitOK, "needs no repair")
 }
 
+// After config recover on a machine that lacks the files of its login, repair names them, and continues once they are
+// there.
+func TestRebuildWithoutTLSFiles(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1, TLS: true}})
+	s.signBackups()
+	s.fill(20, 100)
+	want := s.rows()
+	s.backup()
+	s.lose()
+
+	file := s.Certs.Client.Key
+	key := read(t, file)
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+	m := s.newMachine()
+	m.requorum("config", "recover", "--store", s.storeDir(), "--identity-file", "requorum.key").Exits(t, command.ExitOK)
+
+	repair := append([]string{"repair", "--yes"}, m.fenced()...)
+	m.requorum(repair...).Exits(t, command.ExitError, "lacks files for the login", file)
+
+	write(t, file, key)
+	m.requorum(repair...).Exits(t, command.ExitOK, "dcs is rebuilt")
+	etcdtest.MustEqual(t, want, s.rows())
+}
+
 // No signature confirms the configuration, so only a person can. One more question is enough for the rest.
 func TestRebuildFromAnUntrustedConfiguration(t *testing.T) {
 	t.Parallel()
