@@ -110,6 +110,7 @@ func Take(ctx context.Context, o TakeOptions) (Result, error) {
 		return Result{}, err
 	}
 
+	ctx = cluster.WithSharedLogins(ctx)
 	r := newBackupRun(o, "backup")
 	return r.finish(ctx, func() (Result, error) {
 		if err := r.checkHolds(ctx); err != nil {

@@ -47,6 +47,35 @@ func TestRepairWithoutTerminal(t *testing.T) {
 	s.run("repair").Exits(t, command.ExitOK, "needs no repair")
 }
 
+// Members that were started without data, and must join a cluster, wait for each other. They elect no leader, so repair
+// does not wait for them: the time limit of a request is longer than that of the test.
+func TestRepairOfMembersThatWaitToJoin(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.backup()
+	config := string(read(t, filepath.Join(s.dir, "requorum.yaml")))
+	s.file("requorum.yaml", strings.Replace(config, "dial_timeout: 30s", "dial_timeout: 1h", 1))
+
+	// A member that hangs lets the others wait, until they hang as well.
+	first, others := s.Members[0], s.Members[1:]
+	first.Pause(t)
+	for _, m := range others {
+		m.Kill(t)
+		m.Wipe(t)
+		m.Args = append(m.Args, "--initial-cluster-state=existing")
+		m.Start(t)
+		until(t, "etcd to create its database, after it has opened its ports", func() bool {
+			_, err := os.Stat(filepath.Join(m.DataDir, "member", "snap", "db"))
+			return err == nil
+		})
+		m.Pause(t)
+	}
+	first.Kill(t)
+	first.Wipe(t)
+
+	s.run("repair", "--plan").Exits(t, command.ExitOK, "the quorum is lost", "dcs was not changed")
+}
+
 // A raft log is a copy of the data, also without its database.
 func TestRepairWithoutTheDatabaseFile(t *testing.T) {
 	s := newSingleSite(t)

@@ -66,11 +66,13 @@ func (dr *diskReader) readLogs(ctx context.Context, statuses []cluster.MemberSta
 
 // comparedSurvivors is [diskReader.survivors] for the choice of a source. Peers also hash their databases.
 func (dr *diskReader) comparedSurvivors(ctx context.Context, o *observation, run string) (
-	[]lineage.Disk, []error, error) {
-	found, unreadable, err := dr.survivors(ctx, o.statuses, run)
-	if err != nil {
-		return nil, nil, err
+	found []lineage.Disk, unreadable []error, err error) {
+	if found = o.logs; found == nil {
+		if found, unreadable, err = dr.survivors(ctx, o.statuses, run); err != nil {
+			return nil, nil, err
+		}
 	}
+
 	var peers []Placed
 	for i, s := range found {
 		switch agree, differ := s.Votes(found); {

@@ -8,6 +8,10 @@ import (
 
 // latest is [Restorer.Latest].
 func (fl *fleet) latest(ctx context.Context) (*HostRun, error) {
+	if fl.handed != nil {
+		return latest(fl.handed.states), nil
+	}
+
 	states, errs, err := fl.inspectFirst(ctx, "", false)
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/fatal"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/sys/clock"
 )
@@ -21,6 +22,8 @@ type fleet struct {
 	listed int // the number of voters in the cluster's own list, once that was read
 	// leaderlessAt is when inspectFirst saw a member without a leader. It is zero once probeMembers has used it.
 	leaderlessAt time.Time
+	// handed is the result of takeHandover. It is nil once probeMembers has returned it.
+	handed *observation
 }
 
 // An observation is what the hosts and the running members report before anything is changed.
@@ -43,6 +46,8 @@ type observation struct {
 	backedUp []ListedMember
 	// keyless has the results of [observation.hasKeylessDisk], by member.
 	keyless map[string]bool
+	// logs are the result of [diskReader.survivors] if a diagnosis has read them, or nil.
+	logs []lineage.Disk
 	// disks and unreadable are the result of [diskReader.present], once it was called.
 	disks      []lineage.Disk
 	unreadable []error
@@ -58,6 +63,11 @@ const (
 // probeMembers inspects every host and asks every configured member. A member that runs but does not answer from here
 // is asked on its own host.
 func (fl *fleet) probeMembers(ctx context.Context, run string, deep bool) (*observation, error) {
+	if o := fl.handed; o != nil {
+		fl.handed = nil
+		return o, nil
+	}
+
 	o := &observation{pids: map[string][]int{}}
 	var err error
 	if o.states, o.errs, err = fl.inspectFirst(ctx, run, deep); err != nil {
@@ -149,8 +159,16 @@ func (o *observation) electionTimeout() (longest time.Duration) {
 	return longest
 }
 
-// hostDelay is how long members have to answer from here before they are asked on their hosts, too.
-const hostDelay = 2 * time.Second
+// hostDelay returns how long members have to answer from here before they are asked on their hosts, too. An etcd that
+// runs without a raft log is unlikely to answer.
+func (o *observation) hostDelay() time.Duration {
+	for _, s := range o.states {
+		if len(s.Running) > 0 && s.LastWrite.IsZero() {
+			return 100 * time.Millisecond
+		}
+	}
+	return 2 * time.Second
+}
 
 // errAskedOnHost is the error of a member that did not answer from here before its host did.
 var errAskedOnHost = errors.New("no answer so far, and its own host was asked instead")
@@ -174,7 +192,7 @@ func (fl *fleet) askQuorum(ctx context.Context, c *cluster.Client, run string, o
 	hosts.Go(func() {
 		select {
 		case <-answered:
-		case <-time.After(hostDelay):
+		case <-time.After(o.hostDelay()):
 			if answers = askHosts(onHosts, running, run); fl.haveNoQuorum(o.states, answers) {
 				stopHere(errAskedOnHost)
 			}
@@ -235,7 +253,7 @@ func askHosts(ctx context.Context, members []Placed, run string) map[string]Stat
 func (fl *fleet) haveNoQuorum(states, answers map[string]State) bool {
 	return !slices.ContainsFunc(fl.Members, func(m Placed) bool {
 		if s, asked := answers[m.Name]; asked {
-			return !s.Stopped() && (s.Answer == nil || s.Answer.Quorum != QuorumNo)
+			return !s.Stopped() && !s.AwaitsRestart() && (s.Answer == nil || s.Answer.Quorum != QuorumNo)
 		}
 		s, inspected := states[m.Name]
 		return !inspected || !s.Stopped()
@@ -257,6 +275,7 @@ func (o *observation) addHostAnswer(m Placed, s State) {
 	now := o.states[m.Name]
 	now.Active, now.StatusOutput, now.Exits, now.Running, now.Ports, now.Answer = s.Active, s.StatusOutput, s.Exits,
 		s.Running, s.Ports, s.Answer
+	now.LastEnd = printableEnd(s.LastEnd)
 	if now.LastWrite.IsZero() { // its first start may have been since
 		now.Exists, now.LastWrite = s.Exists, s.LastWrite
 	}
@@ -271,6 +290,14 @@ func (o *observation) addHostAnswer(m Placed, s State) {
 		why := describeCause(o.errorAt(m.ClientURL))
 		o.hidden[why] = append(o.hidden[why], m.Name)
 	}
+}
+
+// printableEnd returns an end that a host has reported, with words that do not act on a terminal. end can be nil.
+func printableEnd(end *fatal.End) *fatal.End {
+	if end != nil {
+		end.Line = fatal.Printable(end.Line)
+	}
+	return end
 }
 
 // servingEndpoints returns the endpoints that answer as only a member with a quorum does.
@@ -324,7 +351,9 @@ func describeCause(err error) string {
 
 // keepsCrashing reports whether the etcd of a member ends each time that its service starts it.
 func (o *observation) keepsCrashing(name string) bool {
-	return max(o.states[name].Exits, len(o.pids[name])) >= EndsAgain
+	s := o.states[name]
+	isBoundToFail := s.AwaitsRestart() && s.LastEnd.IsStartOnBadData()
+	return isBoundToFail || max(s.Exits, len(o.pids[name])) >= EndsAgain
 }
 
 // leaderless reports whether a member that answered knows no leader.

@@ -93,7 +93,7 @@ func (o *observation) voterOf(m Placed) decide.Voter {
 		if err := o.errorAt(m.ClientURL); v.Quorum == decide.QuorumUnknown && err != nil {
 			v.Why = fmt.Sprintf("%v; on its own host: %s", err, s.Answer.Detail)
 		}
-	case s.Exits > 0 && s.Exists && s.LastWrite.IsZero() && len(s.Running)+len(s.Ports) == 0:
+	case s.AwaitsRestart() && s.cannotStartAlone():
 		v.Quorum, v.Why = decide.QuorumNo, "its etcd has ended without a raft log"
 	case inspected:
 		v.Why, v.Electing = "its service is active, but no etcd answers", true
@@ -103,4 +103,11 @@ func (o *observation) voterOf(m Placed) decide.Voter {
 		v.Why = "its host was left out"
 	}
 	return v
+}
+
+// cannotStartAlone reports whether the member has no raft log, and its next start will not create a cluster either:
+// the last one has left only a database, or it is set to join an existing cluster.
+func (s State) cannotStartAlone() bool {
+	mustJoin := s.Flags != nil && s.Flags.InitialState == "existing" && !s.Unseen
+	return s.LastWrite.IsZero() && (s.Exists || mustJoin)
 }

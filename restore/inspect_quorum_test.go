@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/fatal"
 	"github.com/requorum/requorum/internal/history/decide"
 )
 
@@ -89,6 +91,30 @@ func TestQuorum(t *testing.T) {
 				t.Errorf("refused with %q, want %q", flag, tc.flag)
 			}
 		})
+	}
+}
+
+// An etcd that is going to be started again is waited for, unless its host shows that this start cannot lead to a vote.
+func TestWaitForARestart(t *testing.T) {
+	written, joins := time.Now(), &Flags{InitialState: "existing"}
+	for name, test := range map[string]struct {
+		host      State
+		isAwaited bool
+	}{
+		"it has failed on its data":    {State{LastWrite: written, LastEnd: &fatal.End{Fault: fatal.Data}}, false},
+		"it has served before that":    {State{LastWrite: written, LastEnd: &fatal.End{Fault: fatal.Data, IsLate: true}}, true},
+		"its port was taken":           {State{LastWrite: written, LastEnd: &fatal.End{Fault: fatal.Machine}}, true},
+		"its end is unknown":           {State{LastWrite: written, Flags: joins}, true},
+		"it must join without a log":   {State{Flags: joins}, false},
+		"it will start an empty etcd":  {State{Flags: &Flags{InitialState: "new"}}, true},
+		"its data dir may not be read": {State{Flags: joins, Unseen: true}, true},
+	} {
+		test.host.Active, test.host.Exits = true, 1
+		o := &observation{states: map[string]State{"a": test.host}}
+		voters := decide.Voters{o.voterOf(Placed{Member: Member{Name: "a"}})}
+		if voters.MayElect() != test.isAwaited || (voters.Quorum() == decide.QuorumNo) == test.isAwaited {
+			t.Errorf("%s: %+v", name, voters[0])
+		}
 	}
 }
 

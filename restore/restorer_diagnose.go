@@ -44,6 +44,7 @@ type Diagnosis struct {
 
 // diagnose is [Restorer.Diagnose]. It only gathers; package diagnosis judges.
 func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
+	swapHandover(ctx, nil) // that of an earlier diagnosis
 	g, err := r.gatherer.gather(ctx)
 	if err != nil {
 		return Diagnosis{}, err

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/requorum/requorum/internal/etcd/fatal"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/history/lineage"
@@ -62,6 +61,10 @@ func (r *restoration) readDisks(ctx context.Context, g *groundwork) (map[string]
 	if err != nil {
 		return nil, err
 	}
+	if len(errs) == 0 {
+		r.fleet.handOver(ctx, o, logs)
+	}
+
 	r.fleet.addDamage(ctx, logs)
 	disks, fork := map[string]diagnosis.Disk{}, r.archive.findFork(ctx, g.history)
 	for _, m := range r.Members {
@@ -107,10 +110,7 @@ func (fl *fleet) addEnds(ctx context.Context, o *observation) {
 		now := o.states[name]
 		now.Active, now.StatusOutput, now.Exits, now.Running, now.Ports = s.Active, s.StatusOutput, s.Exits, s.Running,
 			s.Ports
-		now.Peers = s.Peers
-		if now.LastEnd = s.LastEnd; s.LastEnd != nil {
-			now.LastEnd.Line = fatal.Printable(s.LastEnd.Line)
-		}
+		now.Peers, now.LastEnd = s.Peers, printableEnd(s.LastEnd)
 		o.states[name] = now
 	}
 }

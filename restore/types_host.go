@@ -78,7 +78,8 @@ type InspectRequest struct {
 	Hash bool `json:"hash,omitempty"`
 	// Entry, with Log, is the index of a raft entry whose checksum is wanted, or 0.
 	Entry uint64 `json:"entry,omitempty"`
-	// Ask also asks the running etcd whether it has a quorum, at the address that it listens on.
+	// Ask also asks the running etcd whether it has a quorum, at the address that it listens on. Of an etcd that awaits
+	// its restart, it reads LastEnd.
 	Ask bool `json:"ask,omitempty"`
 	// End also reads in the log of the service how etcd has last ended.
 	End bool `json:"end,omitempty"`
@@ -287,6 +288,11 @@ type RaftLog lineage.Log
 
 // Stopped reports whether the member is proven stopped, by its status command, its processes and its ports.
 func (s State) Stopped() bool { return !s.Active && len(s.Running) == 0 && len(s.Ports) == 0 }
+
+// AwaitsRestart reports whether etcd has ended by itself, and its service manager is going to start it again.
+func (s State) AwaitsRestart() bool {
+	return s.Active && s.Exits > 0 && len(s.Running) == 0 && len(s.Ports) == 0
+}
 
 // Opened reports whether the new member may have run: its start was begun, or its dirs differ from what was staged. The
 // state must come from an inspection with Verify.

@@ -3,6 +3,8 @@
 package local
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -50,5 +52,43 @@ func TestAsk(t *testing.T) {
 	s, err := New(Options{}).Inspect(t.Context(), restore.InspectRequest{Member: member, Ask: true, Deep: true})
 	if err != nil || s.Answer != nil || len(s.Listed) != 3 || s.Listed[0].ClientURLs == nil {
 		t.Errorf("stopped: answer %+v, listed %+v, %v", s.Answer, s.Listed, err)
+	}
+}
+
+// An etcd that has started without data, and waits for a silent peer, has no vote. One whose files were deleted while
+// it ran may still have one.
+func TestAskWithoutRaftLog(t *testing.T) {
+	c := etcdtest.StartCluster(t, etcdtest.Options{})
+	m := c.Members[2]
+	m.Kill(t)
+	m.Args = append(m.Args, "--initial-cluster-state=existing")
+	m.Start(t)
+	m.WaitHealthy(t)
+
+	commands := m.Commands(t)
+	member := restore.Member{Name: m.Name, Host: "local", PeerURL: m.PeerURL, ClientURL: m.ClientURL, DataDir: m.DataDir,
+		Service: restore.Service{Start: commands.Start, Stop: commands.Stop, Status: commands.Status}}
+	ask := func() restore.HostAnswer {
+		s, err := New(Options{}).Inspect(t.Context(), restore.InspectRequest{Member: member, Ask: true})
+		if err != nil || s.Answer == nil {
+			t.Fatalf("%+v, %v", s, err)
+		}
+		return *s.Answer
+	}
+
+	if err := os.RemoveAll(filepath.Join(m.DataDir, "member", "wal")); err != nil {
+		t.Fatal(err)
+	}
+	if answer := ask(); answer.Quorum == restore.QuorumNo && !answer.Electing {
+		t.Errorf("with a deleted log: %+v", answer)
+	}
+
+	m.Kill(t)
+	m.Wipe(t)
+	c.Members[0].Pause(t)
+	c.Members[1].Pause(t)
+	m.Start(t)
+	if answer := ask(); answer.Quorum != restore.QuorumNo || answer.Electing {
+		t.Errorf("started without data: %+v", answer)
 	}
 }

@@ -106,6 +106,8 @@ func (h *Host) inspect(ctx context.Context, p *memberDirs, req restore.InspectRe
 	}
 	if req.End {
 		p.inspectEnd(ctx, &s)
+	} else if req.Ask && s.AwaitsRestart() {
+		s.LastEnd = p.findLastRun(ctx).End()
 	}
 	if req.Peers {
 		s.Peers = p.inspectPeers(ctx, u)

@@ -51,7 +51,7 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 	}
 
 	// A damaged database can be the reason why etcd keeps crashing, and only the hash reads all of its pages.
-	req.Hash = req.Hash || s.Exits >= restore.EndsAgain
+	req.Hash = req.Hash || s.Exits >= restore.EndsAgain || s.AwaitsRestart()
 	facts, err := p.gatherDisk(ctx, unit, wal, req)
 	if err != nil {
 		return err

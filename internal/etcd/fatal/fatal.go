@@ -32,6 +32,9 @@ type End struct {
 	IsGuess bool `json:"guess,omitempty"`
 }
 
+// IsStartOnBadData reports whether the run has failed on its data before it served, as the next one will. e can be nil.
+func (e *End) IsStartOnBadData() bool { return e != nil && e.Fault == Data && !e.IsLate }
+
 // An Exit is how a process has ended, according to its service manager.
 type Exit int
 

@@ -194,7 +194,7 @@ func (f Facts) deathOf(m Member) *fatal.End {
 	machine, _ := machineOf(m)
 	last := machine.LastEnd
 	hasEnded := m.Machine != nil && (!machine.Running || machine.Exits > 0)
-	hasFailedOnData := last != nil && last.Fault == fatal.Data && !last.IsLate
+	hasFailedOnData := last.IsStartOnBadData()
 	if isDead := machine.Crashing || hasEnded && (isStarted || hasFailedOnData); m.Answer == Serves || !isDead {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/sys/clock"
@@ -37,14 +38,22 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 		return false
 	}
 	defer client.Close()
+
+	observing, stopObserving := context.WithCancelCause(ctx)
+	defer stopObserving(nil)
 	var asking sync.WaitGroup
 	if t.Repair != nil { // which needs the hosts in any case
-		asking.Go(func() { c.hosts = t.askHosts(ctx) })
+		asking.Go(func() {
+			if c.hosts = t.askHosts(ctx); runsOnlyWithoutLogs(c.hosts) {
+				stopObserving(health.ErrNotAwaited)
+			}
+		})
 	}
-	o, err := t.observe(ctx, client)
+	o, err := t.observe(observing, client)
 	if asking.Wait(); err != nil {
 		return false // interrupted
 	}
+
 	if t.Preview != nil && o.Healthy < o.Voters { // the causes can take long to find
 		t.Preview(Preview{Result: &Result{Members: listMembers(o), Serving: o.Serving()}})
 	}
@@ -72,6 +81,24 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 		c.addUnseen(fmt.Sprintf("%d of %d voting members", n, o.Voters), ", which listen only on their own machines")
 	}
 	return o.Healthy > 0
+}
+
+// runsOnlyWithoutLogs reports whether the hosts show that etcd runs, but only on members that have neither a raft log
+// nor a leader. These leave connections waiting.
+func runsOnlyWithoutLogs(hosts diagnosis.Facts) (runs bool) {
+	for _, m := range hosts.Members {
+		if m.Machine == nil {
+			return false
+		}
+
+		runsWithoutLog := m.Machine.Lacks == decide.LogFiles
+		isOut := m.Answer == diagnosis.Closed || (runsWithoutLog && m.Answer == diagnosis.NoLeader)
+		if !isOut {
+			return false
+		}
+		runs = runs || runsWithoutLog
+	}
+	return runs
 }
 
 func listMembers(o health.Observation) (members []Member) {

@@ -183,6 +183,9 @@ func Observe(ctx context.Context, c *cluster.Client, details Details, now time.T
 	return ObserveWhile(ctx, c, func() Details { return details }, now)
 }
 
+// ErrNotAwaited, as the cause of the end of a context, makes [Observe] return the answers that it has so far.
+var ErrNotAwaited = errors.New("no answer so far, and its host shows that it cannot serve")
+
 // ObserveWhile is like [Observe], and gets the details at the same time, so that a silent member is waited for once.
 // details can be called twice.
 func ObserveWhile(ctx context.Context, c *cluster.Client, details func() Details, now time.Time) (Observation, error) {
@@ -203,14 +206,12 @@ func observeEndpoints(ctx context.Context, c *cluster.Client, readDetails func()
 	asking.Go(func() { details = readDetails() })
 	statuses, err := c.Status(ctx)
 	asking.Wait()
-	if err != nil {
-		return Observation{}, err
-	}
+
 	var members []cluster.Member
 	if slices.ContainsFunc(statuses, func(s cluster.MemberStatus) bool { return s.Err == nil }) {
 		members, err = c.Members(ctx) // after an error, the endpoints are counted
 	}
-	if err := context.Cause(ctx); err != nil {
+	if err := context.Cause(ctx); err != nil && !errors.Is(err, ErrNotAwaited) {
 		return Observation{}, err
 	}
 	o := gather(statuses, health, members, details, now)

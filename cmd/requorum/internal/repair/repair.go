@@ -94,6 +94,8 @@ type repairRun struct {
 	rebuild    *rebuildRun    // nil unless the configuration was recovered, and the rebuild is open
 	file       string         // the configuration of the remedies; "" if they find it themselves
 
+	forgetHosts func() // see [restore.WithHandover]
+
 	checked  *check.Result // the last one
 	initial  *check.Result // the first one
 	steps    []repairStep
@@ -104,6 +106,7 @@ type repairRun struct {
 
 func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 	ctx = notice.Without(ctx, notice.MissingMount) // it is among the findings, and each remedy warns by itself
+	ctx, r.forgetHosts = restore.WithHandover(ctx)
 	recovered, err := findRecovered(ctx, env, &r.repairFlags)
 	defer recovered.close()
 	if err == nil {
@@ -218,6 +221,7 @@ func (r *repairRun) askWhether(ctx context.Context, condition string) (bool, err
 	if err := r.HungUp(); err != nil || r.plan || !cli.IsTerminal(r.In) {
 		return false, err
 	}
+	r.forgetHosts()
 	return r.AskWhether(ctx, condition)
 }
 
@@ -252,6 +256,7 @@ func (r *repairRun) apply(ctx context.Context, c diagnosis.Cause, known repair.K
 }
 
 func (r *repairRun) confirmRemedy(ctx context.Context) (err error) {
+	r.forgetHosts()
 	var confirmed bool
 	if r.Reporter.Aside(func() { confirmed, err = r.AskName(ctx) }); err == nil && !confirmed {
 		return restore.ErrDeclined

@@ -1,0 +1,33 @@
+package local
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/hosts/procs"
+	"github.com/requorum/requorum/restore"
+)
+
+// waitsToJoin reports whether the member's etcd was started without a raft log, and asks its peers for a cluster to
+// join. It has no vote, and leaves connections waiting on both of its ports. Members that have all lost their data wait
+// for each other in this way, for 10 s each.
+func (p *memberDirs) waitsToJoin(ctx context.Context, use placeUse) bool {
+	if len(use.processes) == 0 || !lastWrite(p.wal).IsZero() || slices.ContainsFunc(use.processes, mayHaveLogOpen) {
+		return false
+	}
+
+	flags, _ := p.readProcessFlags(ctx, use.processes)
+	return flags != nil && flags.InitialState == "existing"
+}
+
+// mayHaveLogOpen reports whether a process has a file of a raft log open, or its files cannot be seen. etcd continues
+// to serve with a log that was deleted.
+func mayHaveLogOpen(process restore.Process) bool {
+	isSeen, hasLog := false, false
+	procs.OpenFiles(process.PID, func(_, target string) bool {
+		isSeen, hasLog = true, strings.HasSuffix(strings.TrimSuffix(target, " (deleted)"), ".wal")
+		return hasLog
+	})
+	return hasLog || !isSeen
+}
