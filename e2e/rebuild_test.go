@@ -133,7 +133,8 @@ func TestRebuildWithoutTLSFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := s.newMachine()
-	m.requorum("config", "recover", "--store", s.storeDir(), "--identity-file", "requorum.key").Exits(t, command.ExitOK)
+	m.requorum("config", "recover", "dcs", "--store", s.storeDir(), "--identity-file", "requorum.key").
+		Exits(t, command.ExitOK)
 
 	repair := append([]string{"repair", "--yes"}, m.fenced()...)
 	m.requorum(repair...).Exits(t, command.ExitError, "lacks files for the login", file)
