@@ -226,3 +226,23 @@ func TestEmergencyPages(t *testing.T) {
 		t.Errorf("the page to print has the link %s", found)
 	}
 }
+
+// Examples use one name for the cluster, and one spelling of each command and flag. Old commits are on one page.
+func TestOneSpelling(t *testing.T) {
+	onlyIn := map[string]string{
+		"requorum status|--dry-run":                         "reference/commands.md", // it lists the aliases
+		"(?m)(^|`)requorum (kube |config )?[a-z-]+ etcd\\b": "reference/restore.md",  // repair itself chooses that name
+		"61705749|4ea96c2c|c4c21d1|06bab32|5948e9d":         "routine/upgrade.md",
+	}
+	for path, text := range pages(t) {
+		page, isManual := strings.CutPrefix(path, "../docs/")
+		if !isManual || page == "reference/figures.md" { // a measurement names the versions that it compares
+			continue
+		}
+		for pattern, allowed := range onlyIn {
+			if found := regexp.MustCompile(pattern).FindString(text); found != "" && page != allowed {
+				t.Errorf("docs/%s has %q, which belongs only in %s", page, found, allowed)
+			}
+		}
+	}
+}

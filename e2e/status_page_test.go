@@ -69,8 +69,8 @@ func statuses() map[string]daemon.Status {
 	troubled.Clusters = []daemon.ClusterState{calm("dcs"), held, none, {Cluster: "other", Role: daemon.Follower},
 		{Cluster: "soon", Role: daemon.Leader}, sick}
 	troubled.Alerts = []daemon.Alert{
-		{Cluster: sick.Cluster, Since: *ago(3 * time.Hour), Problem: problem.Problem{Name: "rpo",
-			Severity: problem.Critical, What: "the newest backup is 3h old, and asked for is one each 90m",
+		{Cluster: sick.Cluster, Since: *ago(3 * time.Hour), Problem: problem.Problem{Name: "capture",
+			Severity: problem.Critical, What: "a restore may lack the changes of the last 3h",
 			Advice: "see the log of serve for runs of kind snapshot"}},
 		{Cluster: sick.Cluster, Since: *ago(time.Hour), Problem: problem.Problem{Name: "drill_failed",
 			Severity: problem.Warning, What: "drill d4t7k2m9q0xw failed at step \"check\": found: " +
