@@ -28,6 +28,8 @@ type Options struct {
 	Warn func(format string, args ...any)
 	// Say receives what the stores protect.
 	Say func(format string, args ...any)
+
+	needsBackups bool // the credentials of each store must be able to write backups
 }
 
 // A Cluster has the functions that reach a cluster and the machines of its members.

@@ -84,7 +84,7 @@ func (o Options) probeStore(ctx context.Context, cfg *config.Config, st *config.
 	}
 
 	err = storage.Probe(probesize.With(ctx, database), s)
-	if errors.Is(err, storage.ErrDenied) && mayRecord(ctx, cfg, st.Name, s) {
+	if errors.Is(err, storage.ErrDenied) && !o.needsBackups && mayRecord(ctx, cfg, st.Name, s) {
 		o.Warn("these credentials can write records of runs to store %s, but no backups", st.Name)
 	} else if err != nil {
 		return problem(err)

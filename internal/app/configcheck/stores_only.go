@@ -10,8 +10,15 @@ import (
 // warnings.
 func ProbeStores(ctx context.Context, cfg *config.Config) config.Problems {
 	ignore := func(string, ...any) {}
-	o := Options{Warn: ignore, Say: ignore}
+	return Options{Warn: ignore, Say: ignore}.probeStores(ctx, cfg)
+}
 
+// RequireStores is like [ProbeStores], but credentials for another job than backups are a problem too.
+func RequireStores(ctx context.Context, cfg *config.Config, warn func(format string, args ...any)) config.Problems {
+	return Options{Warn: warn, needsBackups: true}.probeStores(ctx, cfg)
+}
+
+func (o Options) probeStores(ctx context.Context, cfg *config.Config) config.Problems {
 	var probes []config.Probe
 	for _, st := range cfg.Stores {
 		probes = append(probes, func(ctx context.Context) []config.Problem { return o.probeStore(ctx, cfg, st, nil) })

@@ -22,7 +22,7 @@ import (
 )
 
 func newConfigCheckCommand(env *wiring.Env) *cobra.Command {
-	var offline, fileOnly bool
+	var offline, fileOnly, storesOnly bool
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Check the configuration, and all endpoints, hosts and stores in it",
@@ -39,6 +39,8 @@ Exit code 2 if the configuration has a mistake, 3 if it has none and a restore w
 			switch {
 			case fileOnly:
 				return checkFileAlone(env)
+			case storesOnly && !offline:
+				return checkStoresAlone(cmd.Context(), env)
 			case offline:
 				return checkConfigTo(cmd.Context(), env, depthFiles)
 			}
@@ -48,6 +50,7 @@ Exit code 2 if the configuration has a mistake, 3 if it has none and a restore w
 	cmd.Flags().BoolVar(&offline, "offline", false, "connect to nothing")
 	cmd.Flags().BoolVar(&fileOnly, "file-only", false,
 		"connect to nothing, and need none of the files and variables that the configuration names")
+	cmd.Flags().BoolVar(&storesOnly, "stores-only", false, "connect only to the stores, which must accept backups")
 	return cmd
 }
 
@@ -57,8 +60,38 @@ func checkFileAlone(env *wiring.Env) error {
 	if err != nil {
 		return err
 	}
+	return reportPartialCheck(env, path, config.CheckAlone(path), "only the file itself was checked")
+}
+
+// checkStoresAlone checks the configuration, its files and its stores. It passes while etcd is down.
+func checkStoresAlone(ctx context.Context, env *wiring.Env) error {
+	path, err := config.Find(env.ConfigFile)
+	if err != nil {
+		return err
+	}
+	env.UseEnvironment(path)
+
+	cfg, err := config.Load(path, os.LookupEnv)
+	if err == nil {
+		warn := func(format string, args ...any) { env.PrintNote("warning: "+format, args...) }
+		problems := cfg.CheckFiles(cli.Now())
+		if len(problems) == 0 {
+			problems = configcheck.RequireStores(ctx, cfg, warn)
+		}
+		if len(problems) > 0 {
+			err = problems
+		}
+	}
+
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return reportPartialCheck(env, path, err, "every store accepts backups")
+}
+
+// reportPartialCheck prints the problems in err, or what has passed.
+func reportPartialCheck(env *wiring.Env, path string, err error, passed string) error {
 	var problems config.Problems
-	err = config.CheckAlone(path)
 	if err != nil && !errors.As(err, &problems) {
 		return err
 	}
@@ -72,7 +105,7 @@ func checkFileAlone(env *wiring.Env) error {
 		return reportProblems(env, path, problems)
 	}
 	if !env.JSON() {
-		fmt.Fprintf(env.Out, "%s: ok, only the file itself was checked\n", path)
+		fmt.Fprintf(env.Out, "%s: ok, %s\n", path, passed)
 	}
 	return nil
 }
