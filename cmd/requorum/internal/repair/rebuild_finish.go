@@ -288,6 +288,15 @@ func (b *rebuildRun) listKeys(ctx context.Context) {
 	}
 }
 
+// remindOfChart leads back to an unfinished rebuild, because a restore by hand prints no command for the chart.
+func (r *repairRun) remindOfChart() {
+	awaitsTrust := r.rebuild != nil && r.rebuild.note.ChartSigns && r.rebuild.note.NewSigner != ""
+	if awaitsTrust && !r.plan {
+		r.say("When etcd has its data, this prints how the Helm chart trusts this machine:\n  %s",
+			r.Spell(advice.Run("repair", r.Cluster.Name).Command))
+	}
+}
+
 // findChart returns the release of the Helm chart, as far as the configuration or the restored objects name it.
 func (b *rebuildRun) findChart(ctx context.Context) helm.Release {
 	if b.note.ChartNamespace != "" { // this etcd runs in Kubernetes, and has none of its objects

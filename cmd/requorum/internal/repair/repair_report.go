@@ -138,8 +138,9 @@ func (r *repairRun) finish(result repair.Result, failed error) error {
 		if code := r.rebuild.conclude(report); code != cli.ExitOK {
 			failed = cli.CodeError{Code: code}
 		}
-	} else if failed == nil { // else the command has printed how to continue
+	} else if failed == nil {
 		r.showLeft(report)
+		r.remindOfChart()
 		outcome, code := r.judge(result, report)
 		if r.say("%s %s.", r.Cluster.Name, outcome); code != cli.ExitOK {
 			failed = cli.CodeError{Code: code}
@@ -147,6 +148,8 @@ func (r *repairRun) finish(result repair.Result, failed error) error {
 		if report.OK {
 			r.showLastStep()
 		}
+	} else { // the command has printed how to continue
+		r.remindOfChart()
 	}
 	if r.JSON() {
 		return r.PrintResult(report, failed)
