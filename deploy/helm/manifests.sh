@@ -9,6 +9,6 @@ for name in configuration deployment networkpolicy cronjob; do
 		--show-only templates/$name.yaml)
 	{
 		echo "# Written by make manifests, from deploy/helm."
-		printf '%s\n' "$text" | sed '1d; /^# Source:/d; /^$/d'
+		printf '%s\n' "$text" | sed -E '1d; /^# Source:/d; /^$/d; /^ +(helm.sh.chart|app.kubernetes.io.(instance|managed-by)):/d'
 	} >"$2/$name.yaml"
 done

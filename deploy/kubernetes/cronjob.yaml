@@ -30,12 +30,13 @@ spec:
           automountServiceAccountToken: false
           enableServiceLinks: false
           securityContext:
-            runAsNonRoot: true
-            runAsUser: 65532
-            runAsGroup: 65532
             fsGroup: 65532
             fsGroupChangePolicy: OnRootMismatch
-            seccompProfile: {type: RuntimeDefault}
+            runAsGroup: 65532
+            runAsNonRoot: true
+            runAsUser: 65532
+            seccompProfile:
+              type: RuntimeDefault
           volumes:
             - {name: configuration, configMap: {name: requorum}}
             - {name: spool, emptyDir: {sizeLimit: 40Gi}} # on the node's disk, not in memory
@@ -51,8 +52,10 @@ spec:
               resources: {"limits":{"memory":"1Gi"},"requests":{"cpu":"100m","ephemeral-storage":"1Gi","memory":"128Mi"}}
               securityContext:
                 allowPrivilegeEscalation: false
+                capabilities:
+                  drop:
+                  - ALL
                 readOnlyRootFilesystem: true
-                capabilities: {drop: [ALL]}
               volumeMounts:
                 - {name: configuration, mountPath: /etc/requorum, readOnly: true}
                 - {name: spool, mountPath: /var/lib/requorum/spool}

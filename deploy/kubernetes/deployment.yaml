@@ -39,7 +39,8 @@ spec:
       labels:
         app.kubernetes.io/component: serve
         app.kubernetes.io/name: requorum
-      annotations: {requorum.io/configuration: "59c11c88bcf83575"}
+      annotations:
+        requorum.io/configuration: 7b28883f18eaf704
     spec:
       serviceAccountName: requorum
       automountServiceAccountToken: false
@@ -51,12 +52,13 @@ spec:
           labelSelector: {matchLabels: {app.kubernetes.io/name: requorum, app.kubernetes.io/component: serve}}
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
       volumes:
         - {name: configuration, configMap: {name: requorum}}
         - {name: spool, emptyDir: {sizeLimit: 40Gi}} # on the node's disk, not in memory
@@ -72,8 +74,10 @@ spec:
           resources: {"limits":{"memory":"1Gi"},"requests":{"cpu":"100m","ephemeral-storage":"1Gi","memory":"128Mi"}}
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: configuration, mountPath: /etc/requorum, readOnly: true}
             - {name: spool, mountPath: /var/lib/requorum/spool}

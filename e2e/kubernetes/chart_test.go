@@ -51,7 +51,7 @@ func discovery() map[string]string {
 // render renders the chart for the StatefulSet db/etcd, whose pods have this spec.
 func render(t *testing.T, pod, values string, flags ...string) command.Result {
 	t.Helper()
-	helm, answers := needHelm(t), discovery()
+	answers := discovery()
 	answers["/apis/apps/v1/namespaces/db/statefulsets/etcd"] = `{apiVersion: apps/v1, kind: StatefulSet,
 		metadata: {name: etcd}, spec: {replicas: 2, serviceName: peers, template: {spec: {` + pod + `}}}}`
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -64,12 +64,10 @@ func render(t *testing.T, pod, values string, flags ...string) command.Result {
 		_, _ = w.Write(text)
 	}))
 	defer server.Close()
-	home := t.TempDir()
-	args := []string{helm, "template", "requorum", "../../deploy/helm/requorum", "-n", "db", "--dry-run=server",
+	args := []string{"template", "requorum", chartSource, "-n", "db", "--dry-run=server",
 		"--disable-openapi-validation", "--kube-apiserver", server.URL, "--set", "statefulSet=etcd,storeClaim=store",
 		"--set", values}
-	o := command.Options{Env: []string{"HOME=" + home, "KUBECONFIG=" + filepath.Join(home, "none")}}
-	return command.Run(t, o, append(args, flags...)...)
+	return runHelm(t, append(args, flags...)...)
 }
 
 func mustLack(t *testing.T, r command.Result, text string) {

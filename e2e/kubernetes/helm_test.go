@@ -1,7 +1,6 @@
 package kubernetes
 
 import (
-	"regexp"
 	"strings"
 	"testing"
 
@@ -157,49 +156,5 @@ func (p *podsLab) testWithBucket(t *testing.T) {
 	r := p.helmTest(t).Exits(t, 1, "AWS_SECRET_ACCESS_KEY")
 	if strings.Contains(r.Stdout, "ok (deep)") || strings.Contains(r.Stdout, "data      proven") {
 		t.Errorf("the first step has failed, and Helm prints the logs of an earlier test:\n%s", r)
-	}
-}
-
-// The key of the Secrets is in a directory that the pods do not mount at first.
-func TestHelmForKubeadm(t *testing.T) {
-	need.Tier(t, need.Nightly)
-	t.Parallel()
-	l := newMachines(t, 1)
-	n := l.cp[0]
-	n.encryptWith(t, "k1")
-	n.sh(t, `mkdir /etc/secrets; mv /etc/kubernetes/pki/keys.yaml /etc/secrets
-		echo 'apiServer: {extraArgs: [{name: encryption-provider-config, value: /secrets/keys.yaml}],' \
-			'extraVolumes: [{name: keys, hostPath: /etc/secrets, mountPath: /secrets}]}' >>kubeadm.yaml`)
-	l.create(t)
-	l.shareChart(t)
-	n.sh(t, setUpPods+"\n"+needStore+"\n"+makeKeys+`
-		kubectl label --overwrite ns db pod-security.kubernetes.io/enforce=privileged; chown 0 /var/volumes/store
-		kubectl -n kube-system wait --for create pod/etcd-cp1 --timeout 2m
-		`+install+" --set kubeadm=true")
-	n.helmTest(t).Exits(t, 1, "data      FAILED", "lacks /etc/secrets/keys.yaml")
-	n.sh(t, install+" --set 'kubeadm=true,hostPaths={/etc/secrets}'")
-	n.helmTest(t).Exits(t, command.ExitOK, "data      proven")
-	n.run(t, "bash", "-c", inService+"drill etcd -o json").Exits(t, command.ExitOK, "the keys in backup")
-	n.sh(t, `test -f /var/lib/requorum-*-requorum/capture-etcd.json
-		mv /etc/secrets/keys.yaml lost.yaml
-		requorum config recover etcd --store /var/volumes/store --identity-file requorum.key
-		grep sa.key requorum.yaml; requorum restore-files etcd --yes; cmp lost.yaml /etc/secrets/keys.yaml`)
-
-	// etcd starts empty, the chart backs that up, and the machine has no configuration.
-	n.sh(t, "rm requorum.yaml; kubectl create deployment web --image none --replicas 0")
-	n.loseDataDir(t)
-	n.await(t, "jq -se 'any(.keys > 0 and .keys < 100)' /var/volumes/store/etcd/snapshots/*/*/manifest.json")
-	n.await(t, "requorum repair --plan || test $? = 3") // the sandbox of the first scheduled drill is a second cluster
-	n.requorum(t, "repair").Exits(t, command.ExitPartly, "may have lost its data", "requorum repair --store")
-	recovered := n.requorum(t, "config", "recover", "etcd", "--store", "/var/volumes/store", "--identity-file",
-		"requorum.key").Exits(t, command.ExitOK, "replaces /backups", "--reuse-values --set")
-	refused := n.requorum(t, "repair", "--yes").Exits(t, command.ExitRefused)
-	n.sh(t, regexp.MustCompile(`requorum .*restore etcd --at .*`).FindString(refused.Stdout)+" --yes")
-	n.kubectl(t, "get", "secret", "keys")
-	n.sh(t, install+" --reuse-values "+regexp.MustCompile(`--set 'signers=.*'`).FindString(recovered.Stderr))
-	n.sh(t, "requorum backup etcd")
-	if r := n.run(t, "bash", "-c", inService+"check"); !strings.Contains(r.Stdout, "1 of 1 members healthy") ||
-		strings.Contains(r.Stdout, "signature") {
-		t.Errorf("the chart does not trust the machine:\n%s", r)
 	}
 }

@@ -13,11 +13,12 @@ import (
 const s3URL = "http://10.96.0.1:9000"
 
 // startS3 serves the directories in /var/s3 as buckets. Both keys are "dummy".
-func (n *node) startS3(t *testing.T) {
+func (n *node) startS3(t *testing.T, flags ...string) {
 	t.Helper()
 	n.lab.share(t, etcdtest.Binary(t, "versitygw", etcdtest.VersityGW), "versitygw")
 	n.sh(t, `mkdir -p /var/s3/backups
-		setsid `+shared+`/versitygw -q --port 10.96.0.1:9000 --access dummy --secret dummy posix /var/s3 >s3.log 2>&1 &`)
+		setsid `+shared+`/versitygw -q --port 10.96.0.1:9000 --access dummy --secret dummy \
+			`+strings.Join(flags, " ")+` posix /var/s3 >s3.log 2>&1 &`)
 }
 
 // readCommands returns the blocks of commands of a page in docs/setup, with the lab's image and S3 server. The pages

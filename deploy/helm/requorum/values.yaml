@@ -1,6 +1,15 @@
 # All Secrets and claims must exist, in the namespace of the release.
 
-image: requorum:latest # `make image` builds it
+enabled: true # false installs nothing; for the condition of a parent chart
+nameOverride: ""     # objects are named RELEASE, or with this RELEASE-NAME
+fullnameOverride: "" # their name instead
+commonLabels: {}
+
+image: # `make image` builds it. A whole name works too, as in image: registry.example/requorum:1
+  repository: requorum
+  tag: latest
+  digest: "" # instead of the tag
+  pullPolicy: IfNotPresent
 imagePullSecrets: [] # such as [{name: registry}]; the helper pods of a restore use them, too
 
 cluster: etcd # its name in commands and in the store
@@ -24,6 +33,16 @@ etcd:
 store: {}      # as in the configuration, such as {s3: {bucket: backups, region: eu-central-1}}
 storeClaim: "" # a PersistentVolumeClaim, best on other disks than etcd's
 
+# With MinIO:
+#   store: {s3: {bucket: backups, endpoint: "https://minio.example:9000", path_style: true}}
+#   storeCASecret: minio-ca
+#   environmentSecret: bucket
+storeCASecret: "" # with ca.crt, if the store's certificate is from your own CA
+
+# An install or upgrade fails if the store accepts no backup. A Job tests that. Switch it off if storeClaim is
+# ReadWriteOncePod, or if a service mesh keeps Jobs from ending.
+checkStore: true
+
 # One of recipients and unencrypted.
 recipients: []     # public age keys, from `requorum keygen`
 unencrypted: false
@@ -44,9 +63,20 @@ environmentSecret: "" # its keys become variables, such as AWS_ACCESS_KEY_ID
 env: []
 serviceAccount:
   create: true
-  name: ""        # default: that of the release
+  name: ""        # default: that of the other objects
   annotations: {} # for workload identity, such as eks.amazonaws.com/role-arn
-podLabels: {}     # such as azure.workload.identity/use: "true"
+
+# For all pods of the chart, in addition to its own settings.
+podLabels: {} # such as azure.workload.identity/use: "true"
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+affinity: {} # pods beside the service get no podAntiAffinity, and follow it to its storeClaim
+priorityClassName: ""
+podSecurityContext: {}
+securityContext: {}
+extraVolumes: []
+extraVolumeMounts: []
 
 replicas: 1 # more than one elect a leader, in the etcd that they back up
 spoolSize: 40Gi
@@ -57,8 +87,10 @@ resources:
   requests: {cpu: 100m, memory: 128Mi, ephemeral-storage: 1Gi}
   limits: {memory: 1Gi}
 
-# With both, other pods can reach the metrics, the API and the status page.
+# Lets other pods reach the metrics, the API and the status page. The chart generates a token and a certificate for ten
+# years, unless you name Secrets. Do that with Argo CD, which would get new ones each time.
 serve:
+  enabled: false  # both Secrets imply it
   tlsSecret: ""   # with tls.crt and tls.key
   tokenSecret: "" # with token
 
@@ -67,8 +99,8 @@ networkPolicy: false
 egressPorts: [] # that it allows besides DNS, etcd and HTTPS, such as [9000] for MinIO
 
 monitoring:
-  serviceMonitor: false # needs serve
-  tlsConfig: {}         # of the ServiceMonitor
+  serviceMonitor: false # implies serve.enabled
+  tlsConfig: {}         # of the ServiceMonitor, for serve.tlsSecret
   rules: false
   dashboard: false # a ConfigMap for the sidecar of Grafana
   labels: {}

@@ -1,31 +1,9 @@
-{{- define "requorum.account" }}{{ .Values.serviceAccount.name | default .Release.Name }}{{ end }}
-
-{{- define "requorum.listens" }}{{ if and .Values.serve.tlsSecret .Values.serve.tokenSecret }}yes{{ end }}{{ end }}
-
-{{- /* The metadata of an object. The argument is a list: the context, and the end of the name. */}}
-{{- define "requorum.metadata" -}}
-{{- $ := first . -}}
-metadata:
-  name: {{ $.Release.Name }}{{ last . }}
-  namespace: {{ $.Release.Namespace }}
-  labels:
-    app.kubernetes.io/name: {{ $.Release.Name }}
-{{- end }}
-
-{{- /* The labels that select pods. The argument is a list: the context, and the component. */}}
-{{- define "requorum.labels" -}}
-{app.kubernetes.io/name: {{ (first .).Release.Name }}, app.kubernetes.io/component: {{ last . }}}
-{{- end }}
-
-{{- define "requorum.podLabels" -}}
-{{ merge (include "requorum.labels" . | fromYaml) (first .).Values.podLabels | toYaml }}
-{{- end }}
-
 {{- /* The Secrets that are mounted below /run/requorum, by directory. Every command checks the whole configuration. */}}
 {{- define "requorum.secrets" -}}
 {{- $v := .Values }}
 {{- $password := (include "requorum.login" . | fromJson).secret }}
-{{- range $dir, $name := dict "etcd" $v.etcd.tlsSecret "password" $password "identity" $v.identitySecret "signing" $v.signingSecret "serve" $v.serve.tlsSecret "token" $v.serve.tokenSecret }}
+{{- $listener := include "requorum.listenerSecrets" . | fromJson }}
+{{- range $dir, $name := dict "etcd" $v.etcd.tlsSecret "password" $password "identity" $v.identitySecret "signing" $v.signingSecret "serve" $listener.tls "token" $listener.token "store-ca" $v.storeCASecret }}
 {{- if $name }}
 {{ $dir }}: {{ $name | quote }}
 {{- end }}
@@ -38,32 +16,17 @@ enableServiceLinks: false
 {{- with .Values.imagePullSecrets }}
 imagePullSecrets: {{ toJson . }}
 {{- end }}
-{{- if .Values.kubeadm }}
-nodeSelector: {node-role.kubernetes.io/control-plane: ""}
-tolerations: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
-{{- end }}
-{{- if and .Values.storeClaim (not .keepsQueue) }}
-affinity: # a ReadWriteOnce claim is only on the node of the service, while that runs
-  podAffinity:
-    preferredDuringSchedulingIgnoredDuringExecution:
-      - weight: 100
-        podAffinityTerm:
-          topologyKey: kubernetes.io/hostname
-          labelSelector: {matchLabels: {{ include "requorum.labels" (list . "serve") }}}
-{{- end }}
+{{- include "requorum.placement" . }}
+{{- $security := dict "runAsNonRoot" (not .Values.kubeadm) "runAsUser" (ternary 0 65532 .Values.kubeadm) "runAsGroup" 65532 }}
+{{- $_ := merge $security (dict "fsGroup" 65532 "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault")) }}
 securityContext:
-  runAsNonRoot: {{ not .Values.kubeadm }}
-  runAsUser: {{ ternary 0 65532 .Values.kubeadm }}
-  runAsGroup: 65532
-  fsGroup: 65532
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: {type: RuntimeDefault}
+  {{- mergeOverwrite $security (.Values.podSecurityContext | default dict) | toYaml | nindent 2 }}
 volumes:
-  - {name: configuration, configMap: {name: {{ .Release.Name }}}}
+  - {name: configuration, configMap: {name: {{ include "requorum.name" . }}}}
   {{- if and .keepsQueue .Values.spoolClaim }}
   - {name: spool, persistentVolumeClaim: {claimName: {{ quote .Values.spoolClaim }}}}
   {{- else if and .keepsQueue .Values.kubeadm }}
-  - {name: spool, hostPath: {path: /var/lib/requorum-{{ .Release.Namespace }}-{{ .Release.Name }}, type: DirectoryOrCreate}}
+  - {name: spool, hostPath: {path: /var/lib/requorum-{{ .Release.Namespace }}-{{ include "requorum.name" . }}, type: DirectoryOrCreate}}
   {{- else }}
   - {name: spool, emptyDir: {sizeLimit: {{ .Values.spoolSize }}}} # on the node's disk, not in memory
   {{- end }}
@@ -79,12 +42,48 @@ volumes:
   - {name: host-{{ $i }}, hostPath: {path: {{ quote $path }}}}
   {{- end }}
   {{- end }}
+  {{- range .Values.extraVolumes }}
+  - {{ toJson . }}
+  {{- end }}
+{{- end }}
+
+{{- /*
+Where a pod runs. A ReadWriteOnce claim is only on the node of the service, so other pods prefer that node. With
+awaitsService in the context they require it, because the service may have no node yet.
+*/}}
+{{- define "requorum.placement" -}}
+{{- $v := .Values }}
+{{- $nodes := deepCopy ($v.nodeSelector | default dict) }}
+{{- $tolerations := $v.tolerations | default list }}
+{{- if $v.kubeadm }}
+  {{- $_ := set $nodes "node-role.kubernetes.io/control-plane" "" }}
+  {{- $tolerations = append $tolerations (dict "key" "node-role.kubernetes.io/control-plane" "operator" "Exists") }}
+{{- end }}
+
+{{- $affinity := deepCopy ($v.affinity | default dict) }}
+{{- if and $v.storeClaim (not .keepsQueue) (not $v.cronJob) }}
+  {{- $service := dict "matchLabels" (include "requorum.labels" (list . "serve") | fromYaml) }}
+  {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $service }}
+  {{- $rule := "requiredDuringSchedulingIgnoredDuringExecution" }}
+  {{- if not .awaitsService }}
+    {{- $rule = "preferredDuringSchedulingIgnoredDuringExecution" }}
+    {{- $term = dict "weight" 100 "podAffinityTerm" $term }}
+  {{- end }}
+  {{- $_ := set $affinity "podAffinity" (dict $rule (list $term)) }}
+{{- end }}
+{{- /* A rule that keeps the replicas apart could leave no node for a further pod. */}}
+{{- if not (or .keepsQueue $v.cronJob) }}{{ $_ := unset $affinity "podAntiAffinity" }}{{ end }}
+
+{{- range $key, $value := dict "nodeSelector" $nodes "tolerations" $tolerations "affinity" $affinity "priorityClassName" $v.priorityClassName }}
+  {{- if $value }}{{ dict $key $value | toYaml | nindent 0 }}{{ end }}
+{{- end }}
 {{- end }}
 
 {{- /* What all containers share. */}}
 {{- define "requorum.container" -}}
-image: {{ .Values.image | quote }}
-imagePullPolicy: IfNotPresent
+{{- $image := include "requorum.image" . | fromJson -}}
+image: {{ quote $image.name }}
+imagePullPolicy: {{ $image.pullPolicy }}
 {{- with .Values.environmentSecret }}
 envFrom: [{secretRef: {name: {{ quote . }}}}]
 {{- end }}
@@ -92,10 +91,9 @@ envFrom: [{secretRef: {name: {{ quote . }}}}]
 env: {{ toJson . }}
 {{- end }}
 resources: {{ toJson .Values.resources }}
+{{- $security := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
 securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: {drop: [ALL]}
+  {{- mergeOverwrite $security (.Values.securityContext | default dict) | toYaml | nindent 2 }}
 volumeMounts:
   - {name: configuration, mountPath: /etc/requorum, readOnly: true}
   - {name: spool, mountPath: /var/lib/requorum/spool}
@@ -110,5 +108,8 @@ volumeMounts:
   {{- range $i, $path := .Values.hostPaths }}
   - {name: host-{{ $i }}, mountPath: {{ quote $path }}, readOnly: true}
   {{- end }}
+  {{- end }}
+  {{- range .Values.extraVolumeMounts }}
+  - {{ toJson . }}
   {{- end }}
 {{- end }}

@@ -1,10 +1,13 @@
 {{- define "requorum.configuration" -}}
 {{- $v := .Values }}
 {{- if and $v.statefulSet $v.kubeadm }}{{ fail "set only one of statefulSet and kubeadm" }}{{ end }}
-{{- if eq (empty $v.store) (empty $v.storeClaim) }}{{ fail "set one of store and storeClaim" }}{{ end }}
+{{- $store := include "requorum.store" . | fromJson }}
 {{- if ne (empty $v.recipients) $v.unencrypted }}{{ fail "set one of recipients and unencrypted" }}{{ end }}
-{{- if ne (empty $v.serve.tlsSecret) (empty $v.serve.tokenSecret) }}{{ fail "set both serve.tlsSecret and serve.tokenSecret" }}{{ end }}
-{{- if and $v.signingSecret (not $v.signers) (not $v.settings.signers) }}
+{{- if and (or $v.serve.tlsSecret $v.serve.tokenSecret) (not (include "requorum.listens" .)) }}
+  {{- fail "set serve.enabled, or both serve.tlsSecret and serve.tokenSecret" }}
+{{- end }}
+{{- $signers := concat (($v.settings).signers | default list) ($v.signers | default list) | uniq }}
+{{- if and $v.signingSecret (not $signers) }}
   {{- fail "signingSecret needs signers: the public key that `requorum keygen --signing` has printed" }}
 {{- end }}
 
@@ -26,10 +29,10 @@
 {{- if $v.recipients }}{{ $_ := set $cluster "recipients" $v.recipients }}{{ end }}
 {{- if $v.identitySecret }}{{ $_ := set $cluster "identity_file" "/run/requorum/identity/requorum.key" }}{{ end }}
 {{- if $v.signingSecret }}{{ $_ := set $cluster "signing_key_file" "/run/requorum/signing/requorum-signing.key" }}{{ end }}
-{{- if $v.signers }}{{ $_ := set $cluster "signers" $v.signers }}{{ end }}
+{{- if $signers }}{{ $_ := set $cluster "signers" $signers }}{{ end }}
 {{- if and $v.drill (or $v.unencrypted $v.identitySecret) }}{{ $_ := set $cluster "schedules" (dict "drill" $v.drill) }}{{ end }}
 {{- if $v.statefulSet }}
-  {{- $_ := set $cluster "statefulset" (dict "name" (print .Release.Namespace "/" $v.statefulSet) "image" $v.image) }}
+  {{- $_ := set $cluster "statefulset" (dict "name" (print .Release.Namespace "/" $v.statefulSet) "image" (include "requorum.image" . | fromJson).name) }}
   {{- if $v.etcd.flags }}{{ $_ := set $cluster.statefulset "flags" $v.etcd.flags }}{{ end }}
   {{- range $v.imagePullSecrets }}
     {{- $_ := set $cluster.statefulset "image_pull_secrets" (append ($cluster.statefulset.image_pull_secrets | default list) .name) }}
@@ -39,8 +42,11 @@
   {{- $_ := set $cluster "files_from" "/etc/kubernetes/manifests/kube-apiserver.yaml" }}
 {{- end }}
 
-{{- $file := dict "clusters" (dict $v.cluster (mergeOverwrite $cluster $v.settings)) "spool_dir" "/var/lib/requorum/spool" }}
-{{- $_ := set $file "stores" (dict "main" ($v.store | default (dict "file" (dict "path" "/backups")))) }}
+{{- $cluster = mergeOverwrite $cluster (omit ($v.settings | default dict) "signers") }}
+{{- include "requorum.dropNulls" $cluster }}
+
+{{- $file := dict "clusters" (dict $v.cluster $cluster) "spool_dir" "/var/lib/requorum/spool" }}
+{{- $_ := set $file "stores" (dict "main" $store) }}
 {{- if gt (int $v.replicas) 1 }}{{ $_ := set $file "election" $connection }}{{ end }}
 {{- if include "requorum.listens" . }}
   {{- $_ := set $file "serve" (dict "listen" ":9379" "token_file" "/run/requorum/token/token" "tls" (dict "cert" "/run/requorum/serve/tls.crt" "key" "/run/requorum/serve/tls.key")) }}
@@ -48,6 +54,7 @@
 {{- toYaml $file }}
 {{- end -}}
 
+{{- if include "requorum.enabled" . -}}
 apiVersion: v1
 kind: ConfigMap
 {{ include "requorum.metadata" (list . "") }}
@@ -58,3 +65,4 @@ data:
     {{- else }}
     {{- include "requorum.configuration" . | nindent 4 }}
     {{- end }}
+{{- end }}

@@ -1,4 +1,4 @@
-{{- if .Values.cronJob -}}
+{{- if and (include "requorum.enabled" .) .Values.cronJob -}}
 # Instead of the Deployment, where a backup now and then is enough: no watching, no metrics, no retention and no
 # verification. A run that fails shows as a failed job.
 apiVersion: batch/v1
@@ -17,8 +17,7 @@ spec:
       activeDeadlineSeconds: 3600
       template:
         metadata:
-          labels:
-            {{- include "requorum.podLabels" (list . "backup") | nindent 12 }}
+          {{- include "requorum.podMetadata" (list . "backup" dict) | nindent 10 }}
         spec:
           restartPolicy: Never
           serviceAccountName: {{ include "requorum.account" . }}

@@ -1,4 +1,4 @@
-{{- if not .Values.cronJob -}}
+{{- if and (include "requorum.enabled" .) (not .Values.cronJob) -}}
 {{- if and .Values.spoolClaim (gt (int .Values.replicas) 1) }}{{ fail "spoolClaim needs replicas: 1" }}{{ end -}}
 {{- $labels := include "requorum.labels" (list . "serve") -}}
 apiVersion: apps/v1
@@ -10,9 +10,8 @@ spec:
   strategy: {rollingUpdate: {maxUnavailable: 1, maxSurge: {{ ternary 1 0 (gt (int .Values.replicas) 1) }}}}
   template:
     metadata:
-      labels:
-        {{- include "requorum.podLabels" (list . "serve") | nindent 8 }}
-      annotations: {requorum.io/configuration: {{ include (print .Template.BasePath "/configuration.yaml") . | sha256sum | trunc 16 | quote }}}
+      {{- $checksum := include (print .Template.BasePath "/configuration.yaml") . | sha256sum | trunc 16 }}
+      {{- include "requorum.podMetadata" (list . "serve" (dict "requorum.io/configuration" $checksum)) | nindent 6 }}
     spec:
       serviceAccountName: {{ include "requorum.account" . }}
       automountServiceAccountToken: false

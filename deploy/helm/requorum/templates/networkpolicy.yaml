@@ -1,10 +1,10 @@
-{{- if .Values.networkPolicy -}}
+{{- if and (include "requorum.enabled" .) .Values.networkPolicy -}}
 # In: the port of metrics and API, from namespaces that are labelled for it. Out: DNS, etcd, and HTTPS to stores.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 {{ include "requorum.metadata" (list . "") }}
 spec:
-  podSelector: {matchLabels: {app.kubernetes.io/name: {{ .Release.Name }}}}
+  podSelector: {matchLabels: {app.kubernetes.io/name: {{ include "requorum.name" . }}}}
   policyTypes: [Ingress, Egress]
   ingress:
     - from: [{namespaceSelector: {matchLabels: {requorum.io/may-read: "true"}}}]

@@ -1,5 +1,5 @@
-{{- if .Values.restore.enabled -}}
-{{- $name := print .Release.Name "-restore" -}}
+{{- if and (include "requorum.enabled" .) .Values.restore.enabled -}}
+{{- $name := print (include "requorum.name" .) "-restore" -}}
 # Whoever may create pods can read the Secrets and volumes of the namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -51,10 +51,9 @@ spec:
 
 {{- define "requorum.restorePod" -}}
 metadata:
-  labels:
-    {{- include "requorum.podLabels" (list . "restore") | nindent 4 }}
+  {{- include "requorum.podMetadata" (list . "restore" dict) | nindent 2 }}
 spec:
-  serviceAccountName: {{ .Release.Name }}-restore
+  serviceAccountName: {{ include "requorum.name" . }}-restore
   {{- include "requorum.pod" . | nindent 2 }}
   containers:
     - name: restore

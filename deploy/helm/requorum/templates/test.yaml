@@ -1,3 +1,4 @@
+{{- if include "requorum.enabled" . }}
 {{- $v := .Values }}
 {{- $verify := list "verify" $v.cluster }}
 {{- if or $v.unencrypted $v.identitySecret }}{{ $verify = append $verify "--deep" }}{{ end }}
@@ -16,21 +17,17 @@ have one name, so that each replaces the pod of the last one.
 apiVersion: v1
 kind: Pod
 metadata:
-  name: {{ $.Release.Name }}-test{{ if $deletesLate }}-{{ .name }}{{ end }}
+  name: {{ include "requorum.name" $ }}-test{{ if $deletesLate }}-{{ .name }}{{ end }}
   namespace: {{ $.Release.Namespace }}
-  labels:
-    {{- include "requorum.podLabels" (list $ "test") | nindent 4 }}
-  annotations:
-    helm.sh/hook: test
-    helm.sh/hook-weight: {{ quote $i }}
-    {{- if and $deletesLate (gt $i 0) }}
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
-    {{- end }}
-    helm.sh/hook-output-log-policy: hook-failed
+  {{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-weight" (toString $i) "helm.sh/hook-output-log-policy" "hook-failed" }}
+  {{- if and $deletesLate (gt $i 0) }}
+    {{- $_ := set $hook "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded,hook-failed" }}
+  {{- end }}
+  {{- include "requorum.podMetadata" (list $ "test" $hook) | nindent 2 }}
 spec:
   restartPolicy: Never
   {{- if .restores }}
-  serviceAccountName: {{ $.Release.Name }}-restore
+  serviceAccountName: {{ include "requorum.name" $ }}-restore
   {{- else }}
   serviceAccountName: {{ include "requorum.account" $ }}
   automountServiceAccountToken: false
@@ -40,4 +37,5 @@ spec:
     - name: {{ .name }}
       args: {{ concat (list "-c" "/etc/requorum/requorum.yaml") .args | toJson }}
       {{- include "requorum.container" $ | nindent 6 }}
+{{- end }}
 {{- end }}
