@@ -21,8 +21,14 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/need"
+	"github.com/requorum/requorum/internal/etcdtest/schematest"
 	"github.com/requorum/requorum/storage/catalog"
 )
+
+func TestMain(m *testing.M) {
+	config.OnAccept = schematest.MustPass
+	os.Exit(m.Run())
+}
 
 func read(t *testing.T, path string) []byte {
 	t.Helper()

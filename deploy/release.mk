@@ -49,7 +49,7 @@ $(STAGE)/share: FORCE
 	rm -rf $@
 	mkdir -p $(DOC)/{examples,grafana,prometheus} \
 	  $@/{man/man1,bash-completion/completions,zsh/vendor-completions,fish/vendor_completions.d}
-	cp -r CHANGELOG.md SECURITY.md docs/*.md docs/*/ deploy/iam deploy/compose $(DOC)
+	cp -r CHANGELOG.md SECURITY.md docs/*.md docs/*/ deploy/iam deploy/compose deploy/requorum.schema.json $(DOC)
 	mv $(DOC)/README.md $(DOC)/index.md
 	sed 's,](docs/README,](index,g' README.md >$(DOC)/README.md
 	sed -i 's,](\.\./README,](../index,g' $(DOC)/*/*.md

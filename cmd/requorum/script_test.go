@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"strconv"
 	"testing"
@@ -15,15 +16,19 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcd/embedded"
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/schematest"
 )
 
 // TestMain lets the test binary be the program: for the scripts, and as the children that it starts.
 func TestMain(m *testing.M) {
 	dbfile.RunChild()
 	embedded.RunChild()
+	config.OnAccept = schematest.MustPass
+	_ = os.Setenv(schematest.Variable, schematest.File) // the name is valid
 	testscript.Main(m, map[string]func(){"requorum": main})
 }
 
@@ -43,6 +48,7 @@ func TestScripts(t *testing.T) {
 				env.Setenv(name, fmt.Sprintf("http://127.0.0.1:%d", etcdtest.FreePort(t)))
 			}
 			env.Setenv("REQUORUM_DETAIL", "1") // scripts about the default output unset it
+			env.Setenv(schematest.Variable, schematest.File)
 			env.Setenv("HOME", env.WorkDir)
 			return nil
 		},

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=/usr/share/doc/requorum/requorum.schema.json
 # An example. `requorum init` writes this file for your cluster. All keys: /usr/share/doc/requorum/reference/configuration.md
 # Check it with: requorum config check. After a change: systemctl reload requorum.
 clusters:

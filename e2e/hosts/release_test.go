@@ -100,7 +100,8 @@ func checkShare(t *testing.T, share string) {
 	t.Helper()
 	for _, want := range []string{"man/man1/requorum.1.gz", "bash-completion/completions/requorum", "zsh/*/_requorum",
 		"fish/vendor_completions.d/requorum.fish", "doc/requorum/README.md", "doc/requorum/setup/serve.md",
-		"doc/requorum/examples/requorum.yaml", "doc/requorum/reference/configuration.md"} {
+		"doc/requorum/examples/requorum.yaml", "doc/requorum/reference/configuration.md",
+		"doc/requorum/requorum.schema.json"} {
 		if found, _ := filepath.Glob(filepath.Join(share, want)); len(found) != 1 {
 			t.Errorf("%s lacks %s", share, want)
 		}

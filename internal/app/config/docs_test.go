@@ -11,11 +11,13 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
+const referenceFile = "../../../docs/reference/configuration.md"
+
 // reference reads docs/reference/configuration.md, with the absolute files of its examples moved into a directory where
 // all of them exist.
 func reference(t *testing.T) (doc, dir string) {
 	t.Helper()
-	b, err := os.ReadFile("../../../docs/reference/configuration.md")
+	b, err := os.ReadFile(referenceFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,17 +89,26 @@ func TestFullExampleHasEveryKey(t *testing.T) {
 var (
 	heading = regexp.MustCompile("^### (?:Top level|`(.+)`)$")
 	// A row has the key, its type, its default, its meaning and, in some tables, the commands that use it.
-	row = regexp.MustCompile("^\\| (\\*\\*)?`([a-z0-9_]+)`(?:\\*\\*)? \\| ([^|]+) \\| ([^|]+) \\|(?: [^|]+ \\|){1,2}$")
+	row = regexp.MustCompile("^\\| (\\*\\*)?`([a-z0-9_]+)`(?:\\*\\*)? \\| ([^|]+) \\| ([^|]+) \\|" +
+		" ([^|]+) \\|(?: [^|]+ \\|)?$")
 )
 
-func TestReferenceAgreesWithTheDecoder(t *testing.T) {
-	doc, _ := reference(t)
-	type entry struct {
-		typ, def string
-		required bool
+// A referenceRow is what the reference has for one key.
+type referenceRow struct {
+	typ, def, meaning string
+	required          bool
+}
+
+// readReferenceRows returns the rows of the reference by their whole keys.
+func readReferenceRows(t *testing.T) map[string]referenceRow {
+	t.Helper()
+	doc, err := os.ReadFile(referenceFile)
+	if err != nil {
+		t.Fatal(err)
 	}
-	documented := map[string]entry{}
-	_, body, _ := strings.Cut(doc, "## Reference\n")
+
+	documented := map[string]referenceRow{}
+	_, body, _ := strings.Cut(string(doc), "## Reference\n")
 	prefix := ""
 	for line := range strings.Lines(body) {
 		line = strings.TrimRight(line, "\n")
@@ -117,8 +128,13 @@ func TestReferenceAgreesWithTheDecoder(t *testing.T) {
 		if _, twice := documented[path]; twice {
 			t.Errorf("%s is documented twice", path)
 		}
-		documented[path] = entry{m[3], m[4], m[1] != ""}
+		documented[path] = referenceRow{m[3], m[4], m[5], m[1] != ""}
 	}
+	return documented
+}
+
+func TestReferenceAgreesWithTheDecoder(t *testing.T) {
+	documented := readReferenceRows(t)
 	for _, k := range Keys() {
 		got, ok := documented[k.Path]
 		delete(documented, k.Path)

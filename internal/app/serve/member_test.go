@@ -16,14 +16,17 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/schematest"
 	"github.com/requorum/requorum/internal/sys/clock"
 )
 
 func TestMain(m *testing.M) {
 	dbfile.RunChild()
+	config.OnAccept = schematest.MustPass
 	os.Exit(m.Run())
 }
 

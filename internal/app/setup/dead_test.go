@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/schematest"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 )
@@ -145,5 +146,6 @@ func TestUnpublishedClientURLs(t *testing.T) {
 
 func TestMain(m *testing.M) {
 	dbfile.RunChild()
+	config.OnAccept = schematest.MustPass
 	os.Exit(m.Run())
 }

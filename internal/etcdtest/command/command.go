@@ -30,6 +30,7 @@ type Command struct {
 	Args           []string // beginning with the program's name without its directory
 	Stdout, Stderr Output
 
+	program string
 	cmd     *exec.Cmd
 	started time.Time
 	awaited atomic.Bool   // the test has got the result
@@ -43,6 +44,7 @@ func Start(t testing.TB, o Options, args ...string) *Command {
 	t.Helper()
 	c := &Command{
 		Args: append([]string{filepath.Base(args[0])}, args[1:]...), started: time.Now(), ended: make(chan struct{}),
+		program: args[0],
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	all := append(append([]string(nil), o.Through...), args...)
@@ -99,6 +101,7 @@ func (c *Command) Wait(t testing.TB) Result {
 	if c.err != nil {
 		t.Fatalf("%v:\n%s", c.err, r)
 	}
+	c.checkSchema(t)
 	return r
 }
 
