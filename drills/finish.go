@@ -176,7 +176,7 @@ func (c *Common) verdict(r *Report, snap catalog.Snapshot) *catalog.Rehearsal {
 			"show and the plan of a restore from it say so, until a drill restores it", snap.ID))
 	default:
 		r.Notes = append(r.Notes,
-			fmt.Sprintf("this is no verdict about the data of backup %s, which is not marked", snap.ID))
+			fmt.Sprintf("backup %s may still be good, so it is not marked", snap.ID))
 		return nil
 	}
 	return verdict

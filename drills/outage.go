@@ -24,9 +24,9 @@ func (o *outage) Lines() (lines []string) {
 		return nil
 	}
 	if o.EtcdSeconds != nil {
-		lines = append(lines, "etcd was away for at most "+seconds(*o.EtcdSeconds))
+		lines = append(lines, "etcd was down for at most "+seconds(*o.EtcdSeconds))
 	} else {
-		lines = append(lines, "it is unknown how long etcd was away")
+		lines = append(lines, "it is unknown how long etcd was down")
 	}
 	for _, p := range o.Probes {
 		line := fmt.Sprintf("%s: %d of %s failed, at most %s without a success", p.Name, p.Failures,

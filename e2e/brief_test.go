@@ -18,8 +18,8 @@ var update = flag.Bool("update", false, "write the golden files")
 
 // varying replaces what differs between two runs.
 var varying = []struct{ pattern, by string }{
-	{`\b([bdr])[0-9a-z]{11}\b`, "${1}ID"}, {`(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d UTC|[\d-]{8,}T[\d:]{6,}Z`, "TIME"},
-	{`\d+ (second|minute)s? ago`, "N ago"}, {`[\d.]+ (s|kB)\b`, "N $1"}, {`(term|index) \d+`, "$1 N"},
+	{`\b([bdr])[0-9a-z]{11}\b`, "${1}ID"}, {`(\d{4}-\d\d-\d\d\s+)?\d\d:\d\d:\d\d\s+UTC|[\d-]{8,}T[\d:]{6,}Z`, "TIME"},
+	{`\d+\s+(second|minute)s?\s+ago`, "N ago"}, {`[\d.]+(\s+(s|kB))\b`, "N$1"}, {`(term|index) \d+`, "$1 N"},
 	{`127\.[\d.]+:\d+`, "ADDRESS"}, {`(?m)^  waiting for .*\n`, ""}, {`after revision \d+`, "after revision N"},
 	{`(?m)^warning: .*\s+is\s+in\s+memory\s.*\n(  .*\n)*`, ""}, {`version: [\d.]+`, "version: N"},
 }

@@ -18,7 +18,9 @@ import (
 func TestDemo(t *testing.T) {
 	t.Parallel()
 	d := newDemo(t)
-	r := d.start(t, "demo", "-o", "json").Wait(t).Exits(t, command.ExitOK)
+	env := []string{"TMPDIR=" + d.tmp, "REQUORUM_DETAIL="}
+	r := start(t, d.tmp, env, "demo", "-o", "json").Wait(t).Exits(t, command.ExitOK)
+	mustLack(t, r, "unknown:")
 	lines := strings.Split(strings.TrimSpace(r.Stdout), "\n")
 	last := lines[len(lines)-1]
 	var result struct {

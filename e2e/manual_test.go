@@ -110,7 +110,7 @@ func TestStart(t *testing.T) {
 	shows(t, shown,
 		`requorum.yaml: ok, 1 cluster, 1 store, every endpoint, host and store answers`,
 		`dcs: backup b\w+ at revision 4\d: 4[01] keys, .*, encrypted\n`,
-		`clients +not tried\n`,
+		`clients +not tried: `,
 		`dcs: restore proven\n`,
 		`CRITICAL: dcs: 0 of 3 members healthy`,
 		`Restore dcs from the disk of etcd3 \(51 keys\)`, // with the lock

@@ -19,7 +19,7 @@ import (
 	"github.com/requorum/requorum/internal/history/readiness"
 )
 
-const checkWarning, checkCritical = 1, 2 // the exit codes
+const checkWarning, checkCritical, checkUnknown = 1, 2, 3 // the exit codes
 
 // mustBeReady runs config check, and compares its exit code and the states of the parts. It returns the result.
 func (s *site) mustBeReady(code int, summary string, words ...string) *readiness.Result {

@@ -54,7 +54,7 @@ var mainJobs = []string{
 	"TestCapturedRestore", "TestDrillPastRevision", "TestRollbackAfterWrites", "TestRestoreBeforeMistake",
 	"TestRestoreKeysIsUndone", "TestReadThePast", "TestRecoverConfiguration", "TestJSONContract", "TestDefaultOutput",
 	"TestRefusals", "TestServe", "TestRepairWhileTheStoreIsAway", "TestRepairOfACriticalCluster",
-	"TestRepairAfterAWrongDataDir",
+	"TestRepairAfterAWrongDataDir", "TestScreens",
 	"TestDataDirOfOneMember", "TestDataDirsOfThreeMembers", "TestByFlags", "TestFlagsRefuseConfiguredBackups",
 }
 

@@ -143,7 +143,7 @@ func checkPorts(m Member, s State) (checks []Check) {
 func checkFlags(m Member, s State) []Check {
 	f := s.Flags
 	if f == nil {
-		detail := "not found, so not compared with the configuration"
+		detail := "not found, so make sure that etcd starts as configured"
 		if m.ServiceProperties().HasPodTemplate {
 			detail = "not compared, because the member's settings are read from the StatefulSet"
 		}
@@ -288,7 +288,7 @@ func (fl *fleet) findVersion(o *observation, src *databaseSource) (version strin
 		if !fl.isHostless { // such a plan never knows more, and names the version beside its members
 			check.Status = CheckUnknown
 		}
-		check.Detail = src.serverVersion + ", as in the source; for another one give --target-version"
+		check.Detail = src.serverVersion + ", as in the source; if your etcd differs, give --target-version"
 		return src.serverVersion, check, nil
 	}
 	return "", check, fmt.Errorf("the version of the servers is not known, neither from the hosts nor from "+

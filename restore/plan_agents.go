@@ -160,7 +160,7 @@ const primaryCheck = "primary"
 
 func warnOfPrimary(agent, why string) Check {
 	return Check{Name: primaryCheck, Status: CheckWarning,
-		Detail: fmt.Sprintf("PostgreSQL of %s may take NO WRITES while etcd is away: %s", agent, why)}
+		Detail: fmt.Sprintf("PostgreSQL of %s may take NO WRITES while etcd is down: %s", agent, why)}
 }
 
 // An elector is an agent whose programs elect a primary.

@@ -108,7 +108,7 @@ func TestPlanOfRestoreWarnsOfDemotion(t *testing.T) {
 		shown = plan.Text()
 		return false, nil
 	}
-	if _, err := r.Run(t.Context()); !strings.Contains(shown, "NO WRITES while etcd is away: failsafe mode is off") {
+	if _, err := r.Run(t.Context()); !strings.Contains(shown, "NO WRITES while etcd is down: failsafe mode is off") {
 		t.Errorf("the plan does not warn: %v\n%s", err, shown)
 	}
 	ready := readiness.New("dcs", "", time.Now())
@@ -144,7 +144,7 @@ func TestLiveFailure(t *testing.T) {
 				return replay(ctx, dir)
 			}
 			r.Confirm = func(_ context.Context, plan restore.Plan) (bool, error) {
-				warned = strings.Contains(plan.Text(), "NO WRITES while etcd is away: a node is away")
+				warned = strings.Contains(plan.Text(), "NO WRITES while etcd is down: a node is away")
 				return true, nil
 			}
 			report, err := r.RunLive(t.Context())

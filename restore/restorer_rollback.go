@@ -205,7 +205,7 @@ func (r *restoration) findRun(ctx context.Context, run string) (*HostRun, error)
 		}
 		return nil, fmt.Errorf("%w: no host remembers a run %s of cluster %s", ErrNothingToRollBack, run, r.Cluster)
 	}
-	return nil, fmt.Errorf("%w: no host remembers a run of cluster %s, so none has changed anything",
+	return nil, fmt.Errorf("%w: no host remembers a run of cluster %s, such as a restore",
 		ErrNothingToRollBack, r.Cluster)
 }
 

@@ -98,7 +98,7 @@ func (s *survey) run(ctx context.Context) {
 	if s.Sandbox {
 		repeatInit := advice.CheckConfig().OnlyIf("init has written this configuration").
 			After("repeat init, which adds the members or names the obstacle")
-		s.skip("this process knows no host of a member, so the members must be restored by a command on each", repeatInit,
+		s.skip("no hosts are configured or in reach, so the members must be restored by a command on each", repeatInit,
 			readiness.Hosts, readiness.Clients)
 	}
 	if s.g == nil { // such as during a restore
@@ -200,10 +200,10 @@ func (s *survey) addDataError(err error) {
 	case errors.Is(err, seal.ErrCannotDecrypt) && !keysAreProven: // that check has the advice
 		f.What = "it cannot be decrypted here"
 	case s.g.history.err == nil && !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded):
-		f.State, try = readiness.Failed, advice.Run("restore", s.Cluster).With(advice.Switch("--dry-run"))
+		f.State, try = readiness.Failed, advice.Run("restore", s.Cluster).With(advice.Switch("--plan"))
 	}
 	s.add(readiness.Data, f.Offering(try))
-	s.skip("they are found in the data, which was not read", try, readiness.Clients)
+	s.skip("the backup names the clients, and could not be read", try, readiness.Clients)
 }
 
 // tryDatabase fetches the source, and makes the checks that need it.
@@ -314,8 +314,8 @@ func (s *survey) addAgents(p *preparedFile) {
 		isAnyAsked = true
 	}
 	if !isAnyAsked {
-		s.add(readiness.Clients, readiness.Finding{Check: "agents", State: readiness.Note,
-			What: "there is no client that can be asked without a restore"})
+		s.add(readiness.Clients, readiness.Finding{Check: readiness.AgentsCheck, State: readiness.Note,
+			What: "only a real restore shows whether they come back"})
 	}
 	if isAnyElector {
 		s.noteEmptyStarts()
@@ -387,10 +387,10 @@ func (s *survey) addChecks() {
 			}
 		case f.Rule == "shrunk-backup":
 			upToLatest := decide.Deletion{Last: s.g.facts.Stores.Latest.Revision}
-			s.add(readiness.Data, found.Offering(advice.Run("restore", s.Cluster).With(advice.Switch("--dry-run")),
+			s.add(readiness.Data, found.Offering(advice.Run("restore", s.Cluster).With(advice.Switch("--plan")),
 				upToLatest.Acknowledge(request)))
 		case f.Rule != "unread-voter":
-			s.add(readiness.Data, found.Offering(advice.Run("restore", s.Cluster).With(advice.Switch("--dry-run"))))
+			s.add(readiness.Data, found.Offering(advice.Run("restore", s.Cluster).With(advice.Switch("--plan"))))
 		case !s.hasFailed(readiness.Hosts, readiness.MembersCheck): // else it repeats that check
 			s.add(readiness.Hosts, found.Offering(advice.Run("config update", s.Cluster),
 				advice.Run("backup", s.Cluster).OnlyIf("that member has left the cluster")))
@@ -408,7 +408,7 @@ func (s *survey) adviseTwoLines() []advice.Choice {
 	}
 	return []advice.Choice{
 		advice.Run("check", s.Cluster).Noting("compares the cluster with the backups, and shows what to do"),
-		advice.Run("restore", s.Cluster).With(advice.Switch("--dry-run")).OnlyIf("the cluster has the wrong data"),
+		advice.Run("restore", s.Cluster).With(advice.Switch("--plan")).OnlyIf("the cluster has the wrong data"),
 	}
 }
 

@@ -374,7 +374,7 @@ func (x reporter) describeWatches() []string {
 	if x.healthyAt.IsZero() || !x.servesClients(x.plan) {
 		return nil
 	}
-	note := "watches were cancelled: programs that do not read again need a restart"
+	note := "watches were cancelled: restart clients that do not watch again"
 	if x.Commands.Hook == nil {
 		note += " (see " + application.HookName + ")"
 	}

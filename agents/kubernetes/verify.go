@@ -188,7 +188,7 @@ func (p *proof) verdict(last bool) (v agents.Verdict, settled bool) {
 	case len(v.Checks) == 0:
 		v.Verdict = agents.Unknown
 		v.Checks = []agents.Check{{Name: "registrations",
-			Detail: fmt.Sprintf("nobody was registered under %s or renewed a lease under %s, so nobody was waited for",
+			Detail: fmt.Sprintf("check Kubernetes yourself: the backup shows no API server in %s, and no active lease in %s",
 				p.servers, p.leases)}}
 	}
 	mayImprove := unread.written < unread.count || slices.ContainsFunc(p.overrides, overrideState.isDown)

@@ -258,7 +258,7 @@ func TestVerify(t *testing.T) {
 		{
 			name: "nobody was there", options: Options{Prefix: "/other"}, play: func(l live) { l.everyone() },
 			verdict: agents.Unknown, ok: true, within: time.Second,
-			says: []string{"nobody was registered under /other/masterleases/"},
+			says: []string{"no API server in /other/masterleases/"},
 		},
 		{
 			name: "on any day", check: true, play: func(l live) { l.everyone(); time.Sleep(time.Minute) },

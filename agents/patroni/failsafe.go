@@ -37,7 +37,7 @@ func (a *Scope) WhyNotKept(ctx context.Context, etcd agents.Restored) string {
 	case s.scope.config == nil:
 		return "it has no settings in etcd"
 	case s.scope.config.isPaused():
-		return "it is paused, so that /primary fails while etcd is away: run `patronictl resume " + ctlWord(a.dir) + "`"
+		return "it is paused, so that /primary fails while etcd is down: run `patronictl resume " + ctlWord(a.dir) + "`"
 	case s.scope.keys["leader"] == nil:
 		return "it has no leader"
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
@@ -19,11 +20,11 @@ requorum's own words.
 Results go to stdout, messages and progress to stderr. Scripts should use -o json, because the text can change.`
 
 const exitHelp = `Exit codes:
-  0 ok                                12 cannot decrypt
-  1 error                             13 verification failed
-  2 usage or configuration            14 refused for safety; the message names the flag
-  3 partly done                       15 etcd is healthy but the agents are not
-  10 nothing to restore from          130 SIGINT, 143 SIGTERM
+  0 ok                        12 cannot decrypt
+  1 error                     13 verification failed
+  2 usage or configuration    14 refused for safety; the message names the flag
+  3 partly done               15 etcd is healthy but the agents are not
+  10 nothing to restore from  130 SIGINT, 143 SIGTERM
   11 another run has the lock
 "requorum check" has its own: 0 ok, 1 warning, 2 critical, 3 unknown.
 `
@@ -35,19 +36,29 @@ var softBreak = regexp.MustCompile(`(\S)\n(\S)`)
 var localFlags = regexp.MustCompile(`Flags:\n\{\{\.LocalFlags[^}]*\}\}`)
 
 // formatHelp makes the help of all commands fit the screen.
-func formatHelp(root *cobra.Command) {
-	usage := strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", safetext.Width))
-	root.SetUsageTemplate(usage + "{{if not .HasParent}}\n" + exitHelp + "{{end}}")
-	show := root.HelpFunc()
+func formatHelp(a *cli.App, root *cobra.Command) {
+	template, show := root.UsageTemplate()+"{{if not .HasParent}}\n"+exitHelp+"{{end}}", root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		out := cmd.OutOrStdout()
+		width := min(a.Width(out), safetext.Width) // longer paragraphs are hard to read
+
 		lines := strings.Split(softBreak.ReplaceAllString(cmd.Long, "$1 $2"), "\n")
 		for i, line := range lines {
-			lines[i] = strings.ReplaceAll(safetext.Wrap(line), "\n  ", "\n")
+			lines[i] = strings.ReplaceAll(safetext.Wrap(line, width), "\n  ", "\n")
 		}
 		cmd.Long = strings.Join(lines, "\n")
+
+		usage := strings.ReplaceAll(template, ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", width))
 		if cmd.Name() == "restore" && cmd.Parent() == root {
-			cmd.SetUsageTemplate(localFlags.ReplaceAllLiteralString(usage, describeGroups(cmd.LocalFlags(), restoreFlagGroups)))
+			usage = localFlags.ReplaceAllLiteralString(usage, describeGroups(cmd.LocalFlags(), restoreFlagGroups, width))
 		}
+		cmd.SetUsageTemplate(usage)
+
+		// cobra does not wrap its lists of commands.
+		var help strings.Builder
+		cmd.SetOut(&help)
 		show(cmd, args)
+		cmd.SetOut(out)
+		fmt.Fprint(out, safetext.Wrap(help.String(), width))
 	})
 }

@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-
-	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // A flagGroup is a section of the help of a command with many flags.
@@ -29,7 +27,7 @@ var restoreFlagGroups = []flagGroup{
 }
 
 // describeGroups returns the help for flags, in sections. Flags of no group come last.
-func describeGroups(flags *pflag.FlagSet, groups []flagGroup) string {
+func describeGroups(flags *pflag.FlagSet, groups []flagGroup, width int) string {
 	others := flagGroup{title: "Other flags"}
 	flags.VisitAll(func(f *pflag.Flag) {
 		if !slices.ContainsFunc(groups, func(g flagGroup) bool { return slices.Contains(g.names, f.Name) }) {
@@ -43,7 +41,7 @@ func describeGroups(flags *pflag.FlagSet, groups []flagGroup) string {
 		for _, name := range g.names {
 			set.AddFlag(flags.Lookup(name))
 		}
-		sections = append(sections, g.title+":\n"+strings.TrimRight(set.FlagUsagesWrapped(safetext.Width), " \n"))
+		sections = append(sections, g.title+":\n"+strings.TrimRight(set.FlagUsagesWrapped(width), " \n"))
 	}
 	return strings.Join(sections, "\n\n")
 }

@@ -8,31 +8,36 @@ import (
 
 const shortHelp = `etcd is down? requorum repair
 
-requorum backs up etcd, restores it to any point in time, and checks that its clients work again.
+Backs up etcd, restores it to any point in time, and checks its clients.
 
 Usage:
   requorum COMMAND [CLUSTER] [flags]
 
 In an outage:
-  repair        Find the cause, and apply the remedy that loses least; asks first
+  repair        Find the cause, and apply the remedy that loses least
   restore       Rebuild the whole cluster from a backup; --at chooses a time
   rollback      Undo a restore
   restore-keys  Put deleted keys back (for Kubernetes: kube undelete)
 
 Every day:
-  status        Check etcd, its clients and the backups (the same as check)
+  check         Show the status of etcd, its clients and the backups
   backup        Take a backup now
   list          List the backups
   show          Show one backup; --sizes shows what fills etcd
-  drill         Rehearse a restore in a temporary cluster
+  drill         Rehearse a restore in a sandbox, a temporary cluster
 
 To begin:
   demo          Watch a backup, a disaster and a restore on this machine
   init          Write the configuration, and take the first backup
+  serve         Take backups on a schedule, by default every hour
 
-With one cluster, its name is optional, except for commands such as restore and rollback.
-Without a configuration, name the backups with --store DIR or --store s3://BUCKET.
-Add --plan to see what a command would change, -v for every step, or -o json for scripts.
+Without a configuration, give --store DIR or --store s3://BUCKET:
+  requorum backup --store DIR --endpoints HOST:2379
+  requorum restore --store DIR --data-dir /var/lib/etcd
+  requorum restore-keys default KEY --store DIR --endpoints HOST:2379
+
+With one cluster, only restore, rollback and restore-keys need its name.
+Add --plan to change nothing, -v for every step, or -o json for scripts.
 
 More:
   requorum help COMMAND   the flags of one command

@@ -28,7 +28,7 @@ func newRoot(env *wiring.Env) *cobra.Command {
 	}
 	env.Attach(root)
 	cli.GroupCommand(root)
-	formatHelp(root)
+	formatHelp(env.App, root)
 	addCommands(env, root)
 	implyCluster(env.App, root)
 	addCompletion(env.App, root)

@@ -15,7 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
-// A failedStart is a way in which the etcd of the last host ends at its start. Each is from a public report.
+// A failedStart is a way in which the etcd of the last host crashes on start. Each is from a public report.
 type failedStart struct {
 	name, report string
 	members      int // 0 means three

@@ -14,7 +14,7 @@ var patroniIncidents = []incident{
 	{row: 7, name: "all data lost with Patroni", primary: "h2", happen: (*scene).loseAllUnderPatroni,
 		cause: "h1 has lost its data", check: "try: requorum repair dcs", alert: quorumAlert},
 	{row: 8, name: "started empty with Patroni", primary: "h2", happen: (*scene).startEmptyUnderPatroni,
-		cause: "empty", check: "FIRST: if the last primary is away", alert: emptyAlert, lines: 30},
+		cause: "empty", check: "FIRST: if the last primary is down", alert: emptyAlert, lines: 30},
 	{row: 9, name: "two replicas gone with Patroni", primary: "h1", happen: (*scene).destroyReplicas, flags: twoGone,
 		cause: "the quorum is lost", code: command.ExitPartly, alert: goneAlert},
 	{row: 9, name: "start failed with Patroni", primary: "h1", prepare: (*scene).imitateDoubleStart,

@@ -176,7 +176,7 @@ func (r *Repository) read(ctx context.Context, s Named, snap catalog.Snapshot, m
 			"it is encrypted to others than the manifest says, to whom the identity given belongs: it is not the "+
 				"object of this backup")
 	case errors.Is(failure, seal.ErrCannotDecrypt):
-		return fmt.Errorf("%s: %w; it is encrypted to %s", want.Key, failure, strings.Join(m.Recipients, ", "))
+		return fmt.Errorf("%w; it is encrypted to %s", failure, strings.Join(m.Recipients, ", "))
 	case failure != nil && !errors.Is(failure, seal.ErrDamaged):
 		return failure // of w
 	}

@@ -100,7 +100,7 @@ func FromFlags(f Flags) (*Config, error) {
 func (f Flags) storeNodes() (stores, names *yaml.Node, problems Problems) {
 	if len(f.Stores) == 0 {
 		return nil, nil, Problems{{File: CommandLine, Key: "--store", What: "no store was given",
-			Advice: "give --store s3://bucket/prefix or --store file:///path"}}
+			Advice: "give --store s3://bucket/prefix or --store DIR"}}
 	}
 	stores, names = mapping(), list()
 	for i, raw := range f.Stores {

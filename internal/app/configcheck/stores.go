@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/store/probesize"
 	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/internal/sys/disk"
@@ -56,7 +57,7 @@ func (o Options) probeStore(ctx context.Context, cfg *config.Config, st *config.
 		if errors.As(err, &e) {
 			plain := *e
 			plain.Advice = ""
-			p.What, p.Advice = plain.Error(), e.Advice
+			p.What, p.Advice = failure.Describe(&plain), e.Advice
 		}
 		if st.File != nil && st.File.Mounted && errors.Is(err, storage.ErrNoBucket) {
 			p.Advice = cmp.Or(p.Advice, "mount its disk")
@@ -183,7 +184,7 @@ func (c clusterProbe) describeProtection(ctx context.Context, say func(string, .
 		p := v.ReadProtection(ctx, snaps, time.Now())
 		if p.LacksLock {
 			c.warn("%s: store %s has the setting lock, but %s", c.Name, v.Name, p.Text)
-		} else {
+		} else if len(snaps) > 0 { // before the first backup, there is nothing to protect
 			say("%s: store %s %s", c.Name, v.Name, p.Text)
 		}
 	}

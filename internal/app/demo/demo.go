@@ -288,9 +288,8 @@ func (d *demo) loseCluster(ctx context.Context) error {
 	d.print("         %d orders are in the backup. %d came after it, and would be lost without capture.",
 		len(kept), later)
 	d.print("         A plain restore would bring back %s's leader key for a whole TTL. %[1]s would "+
-		"find its own",
+		"find its own name there and lead, although it has missed writes. With Patroni that loses committed rows.",
 		names[0])
-	d.print("         name there and lead, although it has missed writes. With Patroni that loses committed rows.")
 	return nil
 }
 

@@ -42,7 +42,8 @@ type Search struct {
 
 // errNoServer means that this machine shows no etcd.
 const errNoServer = ChoiceError("no etcd runs on this machine: run this on one of its members, as root or as etcd's " +
-	"user; if no unit or manifest starts it, give --data-dir; init also takes --endpoints")
+	"user\n  If etcd is stopped, and no unit or manifest starts it, give --data-dir." +
+	"\n  If it runs on another machine, init also takes --endpoints.")
 
 // IsDead reports whether the cluster was found by its data, because it does not serve on this machine.
 func (d Draft) IsDead() bool { return d.found.isDead }

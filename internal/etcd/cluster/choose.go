@@ -162,7 +162,6 @@ func (e *Unusable) Error() string {
 		}
 		fmt.Fprintf(&b, ": %s", r.Why)
 	}
-	b.WriteString("\ntry: etcdctl endpoint status --cluster -w table, with the same endpoints and credentials")
 	return b.String()
 }
 

@@ -100,8 +100,7 @@ func TestUnusable(t *testing.T) {
 		{Endpoint: "http://b", Name: "etcd2", MemberID: 2},
 	})
 	err := error(&Unusable{Rejected: rejected})
-	for _, part := range []string{"http://a: connection refused", "http://b (etcd2): it has no leader",
-		"try: etcdctl"} {
+	for _, part := range []string{"http://a: connection refused", "http://b (etcd2): it has no leader"} {
 		if !strings.Contains(err.Error(), part) {
 			t.Errorf("%q does not contain %q", err, part)
 		}

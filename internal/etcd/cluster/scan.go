@@ -90,7 +90,7 @@ func (c *Client) readRange(ctx context.Context, request *pb.RangeRequest) (answe
 		if request.Limit > 1 {
 			options = append(options, grpc.MaxCallRecvMsgSize(2*scanBytes))
 		}
-		err = c.callAny(ctx, fmt.Sprintf("keys from %q", request.Key), func(ctx context.Context, e *endpoint) error {
+		err = c.callAny(ctx, fmt.Sprintf("read keys at %q", request.Key), func(ctx context.Context, e *endpoint) error {
 			answer, err = pb.NewKVClient(e.conn).Range(ctx, request, options...)
 			return err
 		})

@@ -225,7 +225,7 @@ func (c *cluster) describeUnknown(v voter) string {
 	case v.Disk.State == Unread:
 		return withDetail(v.Name+" does not serve, and its disk was not read", v.Disk.Why)
 	case death != nil:
-		return "the etcd of " + v.Name + " ends at its start: " + death.Line
+		return "the etcd of " + v.Name + " crashes on start: " + death.Line
 	case v.Machine.Running && v.Machine.LastEnd != nil && !v.Machine.LastEnd.IsLate:
 		return "the etcd of " + v.Name + " runs, but does not serve; its last run has ended with: " + v.Machine.LastEnd.Line
 	case v.Machine.Running:

@@ -105,7 +105,7 @@ func (c *cluster) findObstaclesOf(m Member) (causes []Cause) {
 		if machine.Running { // its service may wait for minutes before the next attempt
 			step += ", and restart etcd"
 		}
-		add(StartFails, "the etcd of "+where+" ends at its start: "+death.Line, c.byHand(step))
+		add(StartFails, "the etcd of "+where+" crashes on start: "+death.Line, c.byHand(step))
 	}
 	return causes
 }
@@ -187,7 +187,7 @@ func (c *cluster) hasObstacle(name string, kind Kind) bool {
 	return slices.ContainsFunc(c.obstacles, func(o Cause) bool { return o.Members[0] == name && o.Kind == kind })
 }
 
-// deathOf returns why the etcd of a member ends at its start, or nil. An end before this repair counts while the
+// deathOf returns why the etcd of a member crashes on start, or nil. An end before this repair counts while the
 // service repeats it, and if a start has failed on the present data. Of any other, a person may have removed the cause.
 func (f Facts) deathOf(m Member) *fatal.End {
 	failure, isStarted := f.Started[m.Name]
@@ -208,5 +208,5 @@ func (f Facts) deathOf(m Member) *fatal.End {
 	return &fatal.End{Line: withDetail("its output cannot be read", fatal.Printable(machine.Status))}
 }
 
-// HasDied reports whether the etcd of a member ends at its start.
+// HasDied reports whether the etcd of a member crashes on start.
 func (f Facts) HasDied(m Member) bool { return f.deathOf(m) != nil }

@@ -23,6 +23,20 @@ func (p Part) Shown() []Finding {
 	return shown
 }
 
+// AgentsCheck names the note that no client can be asked without a restore.
+const AgentsCheck = "agents"
+
+// hasNothingToTry reports whether the note of [AgentsCheck] is the only finding.
+func (p Part) hasNothingToTry() bool {
+	return len(p.Findings) == 1 && p.Findings[0].State == Note && p.Findings[0].Check == AgentsCheck
+}
+
+// HasRemarks reports whether [Result.Write] would add anything to the verdict that a restore would work.
+func (r *Result) HasRemarks() bool {
+	hasFindings := func(p Part) bool { return len(p.Shown()) > 0 && !p.hasNothingToTry() }
+	return !r.Ready || len(r.Needs) > 0 || slices.ContainsFunc(r.Parts, hasFindings)
+}
+
 // joinMembers returns one finding for those that differ only in their member.
 func joinMembers(all []Finding) (joined []Finding) {
 	for _, f := range all {
@@ -51,6 +65,11 @@ func (s State) headline() string {
 func (r *Result) Write(w io.Writer, call advice.Call, shorten func(failure.Note) string) {
 	last := "" // one obstacle can keep several parts from being tried
 	for _, p := range r.Parts {
+		if p.hasNothingToTry() {
+			safetext.Linef(w, "  %-9s %s: %s", p.Subject, p.State.headline(), p.Findings[0].What)
+			continue
+		}
+
 		safetext.Linef(w, "  %-9s %s", p.Subject, p.State.headline())
 		for _, f := range p.Shown() {
 			if f.State == NotTried && f.String() == last {

@@ -39,7 +39,7 @@ func PatroniScopes(configured []agents.Configured) []agents.Configured {
 func AddFirstStep(found []health.Finding, configured []agents.Configured) {
 	for i, f := range found {
 		if f.Name == health.WentBack && len(PatroniScopes(configured)) > 0 {
-			found[i].First = "if the last primary is away or was replaced, stop Patroni and PostgreSQL there, and copy " +
+			found[i].First = "if the last primary is down or was replaced, stop Patroni and PostgreSQL there, and copy " +
 				"its data directory: Patroni would delete its newest rows"
 		}
 	}

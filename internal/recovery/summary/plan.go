@@ -206,7 +206,7 @@ func (w *Writer) checks(all []restore.Check) {
 	for _, status := range []restore.CheckStatus{restore.CheckFailed, restore.CheckWarning, restore.CheckUnknown} {
 		var found groups
 		for _, c := range all {
-			if c.Status == status && !areFlagsAsConfigured(c, w.plan.Members) {
+			if c.Status == status && !w.knowsAnswer(c) && !areFlagsAsConfigured(c, w.plan.Members) {
 				found.add(c.Member, c.Name+": "+c.Detail)
 			}
 		}
@@ -214,6 +214,12 @@ func (w *Writer) checks(all []restore.Check) {
 			w.line("  %s: %s", status, g)
 		}
 	}
+}
+
+// knowsAnswer reports whether a check has left open what [Writer.HasOwnMembers] answers.
+func (w *Writer) knowsAnswer(c restore.Check) bool {
+	isAboutProgram := c.Name == "flags" || c.Name == "server version"
+	return w.HasOwnMembers && isAboutProgram && c.Status == restore.CheckUnknown
 }
 
 // areFlagsAsConfigured reports whether a check only says that not all flags of a member were compared. That is no doubt

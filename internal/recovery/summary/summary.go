@@ -30,6 +30,9 @@ type Writer struct {
 	Undo               string    // the command that rolls the run back
 	Gone               []string  // the members of which the caller has said that they are given up
 
+	// HasOwnMembers means that the members are this program, as in the demo. Their flags and version are in no doubt.
+	HasOwnMembers bool
+
 	// Shorten leaves out of a note what the command has printed already. It can be nil.
 	Shorten func(failure.Note) string
 

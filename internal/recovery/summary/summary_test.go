@@ -52,7 +52,7 @@ func play(t *testing.T, p restore.Plan, r restore.Report) string {
 		}
 		w.Report(r, "dcs")
 	})
-	return safetext.Wrap(out.String())
+	return safetext.Wrap(out.String(), safetext.Width)
 }
 
 func TestPatroni(t *testing.T) {

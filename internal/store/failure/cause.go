@@ -38,6 +38,19 @@ func innermost(err error) error {
 // concernsStore reports whether a failure is about the store, and not about an existing object, whose name matters.
 func concernsStore(e *storage.Error) bool { return e.Op == "put" || e.Op == "list" }
 
+// Describe returns the text of a failure. It leaves the request out if the bucket or the credentials are wrong, because
+// every request fails then.
+func Describe(e *storage.Error) string {
+	if errors.Is(e.Kind, storage.ErrNoBucket) || isWrongKey(e) {
+		return describeWithoutRequest(e)
+	}
+	return e.Error()
+}
+
+func isWrongKey(e *storage.Error) bool {
+	return errors.Is(e.Kind, storage.ErrSecretKey) || errors.Is(e.Kind, storage.ErrAccessKey)
+}
+
 // describeWithoutRequest returns a failure without its operation and key.
 func describeWithoutRequest(e *storage.Error) string {
 	text := e.Store
@@ -45,7 +58,7 @@ func describeWithoutRequest(e *storage.Error) string {
 		text += ": " + e.Kind.Error()
 	}
 
-	answerRepeatsKind := errors.Is(e.Kind, storage.ErrSecretKey) || errors.Is(e.Kind, storage.ErrAccessKey)
+	answerRepeatsKind := isWrongKey(e)
 	if e.Err != nil && !answerRepeatsKind {
 		text += ": " + e.Err.Error()
 	}

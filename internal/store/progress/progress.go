@@ -25,6 +25,8 @@ type Reporter struct {
 	Brief func(failure.Note) string
 	// Bars, if it is changed before the first use, gets the bars in the place of w, which gets only lines then.
 	Bars io.Writer
+	// TextWidth, if it is changed before the first use, is the number of columns that brief lines fit.
+	TextWidth int
 
 	w     io.Writer
 	width func() int // nil without a terminal
@@ -34,6 +36,7 @@ type Reporter struct {
 	drawn         int      // number of bars on the screen
 	frame         int      // counts redraws, for the spinner
 	aside         bool     // Aside is running: show no bars and delay lines
+	isInSandbox   bool
 	delayed       strings.Builder
 	stopAnimation func() // nil while no animation runs
 }
@@ -49,7 +52,7 @@ type stage struct {
 // New returns a Reporter that writes to w. If w is a terminal, width returns its current number of columns. Otherwise
 // width is nil.
 func New(w io.Writer, width func() int) *Reporter {
-	return &Reporter{w: w, Bars: w, width: width}
+	return &Reporter{w: w, Bars: w, TextWidth: safetext.Width, width: width}
 }
 
 // Start begins a stage. total is the expected number of bytes, or 0 if it is unknown. If a stage of this name is
@@ -64,6 +67,9 @@ func (r *Reporter) Start(name string, total int64) {
 	label := name
 	if r.Brief != nil {
 		label = cmp.Or(labels[name], name)
+	}
+	if r.Brief != nil && r.isInSandbox {
+		label = cmp.Or(sandboxLabels[name], label)
 	}
 	r.stages = append(r.stages, &stage{name: name, label: label, began: time.Now(), total: total})
 	if r.width != nil && r.stopAnimation == nil {
@@ -184,7 +190,7 @@ func (r *Reporter) removeStage(name string) *stage {
 // printLine prints a line above the bars, or after Aside if it is running.
 func (r *Reporter) printLine(text string) {
 	if text = safetext.Line(text); r.Brief != nil {
-		text = safetext.Wrap(text)
+		text = safetext.Wrap(text, r.TextWidth)
 	}
 	if r.aside {
 		r.delayed.WriteString(text + "\n")
@@ -249,14 +255,14 @@ func (s *stage) bar(columns, frame int) string {
 	elapsed := time.Since(s.began)
 	text := fmt.Sprintf("%-22s %8s ", s.label, elapsed.Truncate(time.Second))
 	if s.total > 0 {
-		text += " " + s.counts(elapsed)
+		text += " " + s.counts(elapsed, columns)
 		width := min(columns-1-len(text)-4, 30) // 4 columns for the spaces and brackets
 		if width >= 5 {
 			full := int(min(s.bytes, s.total) * int64(width) / s.total)
 			text += "  [" + strings.Repeat("=", full) + strings.Repeat(" ", width-full) + "]"
 		}
 	} else {
-		text += fmt.Sprintf("%c %s", `|/-\`[frame%4], s.counts(elapsed))
+		text += fmt.Sprintf("%c %s", `|/-\`[frame%4], s.counts(elapsed, columns))
 	}
 	if r := []rune(text); columns > 1 && len(r) >= columns {
 		text = string(r[:columns-1])
@@ -264,8 +270,11 @@ func (s *stage) bar(columns, frame int) string {
 	return text
 }
 
+// columnsForRate is the least width of a terminal that has room for both the rate and the bar.
+const columnsForRate = 95
+
 // counts returns the transferred bytes, the rate and the remaining time, as far as they are known.
-func (s *stage) counts(elapsed time.Duration) string {
+func (s *stage) counts(elapsed time.Duration, columns int) string {
 	var text string
 	switch {
 	case s.total > 0:
@@ -277,7 +286,9 @@ func (s *stage) counts(elapsed time.Duration) string {
 		return text
 	}
 	rate := float64(s.bytes) / elapsed.Seconds()
-	text += fmt.Sprintf(", %s/s", catalog.Size(int64(rate)))
+	if displacesBar := s.total > 0 && columns < columnsForRate; !displacesBar {
+		text += fmt.Sprintf(", %s/s", catalog.Size(int64(rate)))
+	}
 	if rest := s.total - s.bytes; rest > 0 {
 		left := clock.Seconds(float64(rest) / rate)
 		text += fmt.Sprintf(", %s left", left.Round(time.Second))

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/requorum/requorum/internal/store/failure"
 )
 
 // Without a terminal, each stage is one line with bytes and detail, and without control characters.
@@ -196,4 +198,22 @@ func (s *screen) waitFor(t *testing.T, want ...string) {
 			t.Fatalf("the screen does not contain %q:\n%s", want, text)
 		}
 	}
+}
+
+func TestBarFitsANarrowTerminal(t *testing.T) {
+	s := stage{label: labels["stream"], began: time.Now().Add(-time.Minute), bytes: 400e6, total: 900e6}
+	if got := s.bar(80, 0); len(got) >= 80 || !strings.Contains(got, "left  [==") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestBarsNameTheSandbox(t *testing.T) {
+	var out screen
+	r := New(&out, func() int { return 80 })
+	defer r.Close()
+	r.Brief = func(n failure.Note) string { return n.Text }
+
+	r.EnterSandbox()
+	r.Start("stop", 0)
+	out.waitFor(t, "preparing the sandbox")
 }

@@ -130,7 +130,7 @@ func decrypt(r io.Reader, ids []age.Identity) (io.Reader, error) {
 	}
 	decrypted, err := age.Decrypt(r, ids...)
 	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
-		return nil, fmt.Errorf("%w: none of the %d identities matches a recipient", ErrCannotDecrypt, len(ids))
+		return nil, fmt.Errorf("%w: no key in the identity file fits", ErrCannotDecrypt)
 	}
 	if err != nil {
 		return nil, damaged(err)

@@ -180,7 +180,7 @@ func TestWrongKind(t *testing.T) {
 		words     string
 	}{
 		{"another identity", sealed(t, []byte("x"), to), true, []age.Identity{other}, ErrCannotDecrypt,
-			"none of the 1"},
+			"no key in the identity file fits"},
 		{"no identity", sealed(t, []byte("x"), to), true, nil, ErrCannotDecrypt, "no identity was given"},
 		{"plain, should be encrypted", sealed(t, []byte("x")), true, []age.Identity{id}, ErrOtherKind,
 			"is not encrypted"},

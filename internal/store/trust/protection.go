@@ -23,7 +23,7 @@ func (v *View) ReadProtection(ctx context.Context, snaps []catalog.Snapshot, now
 		return Protection{Text: "is not known to refuse deletion"}
 	}
 
-	p := Protection{Text: "has no backup yet that shows whether it refuses deletion"}
+	p := Protection{Text: "has no backup yet, so its lock against deletion is not tested"}
 	snaps = copiesIn(v.Name, snaps)
 	if len(snaps) > 0 {
 		newest := snaps[len(snaps)-1]
@@ -33,7 +33,7 @@ func (v *View) ReadProtection(ctx context.Context, snaps []catalog.Snapshot, now
 	}
 
 	if why := b.Unversioned(); why != "" {
-		p.Text += "; hidden or overwritten backups are not found, because " + why
+		p.Text += "; a deleted or overwritten backup cannot be brought back, because " + why
 	}
 	return p
 }

@@ -72,21 +72,24 @@ func (o *Offer) List(label string) string {
 }
 
 // Table returns the choices for the end of a failed command. Each command has a line of its own, which is never broken.
-func (o *Offer) Table() string {
+func (o *Offer) Table() string { return o.TableIn(safetext.Width) }
+
+// TableIn is [Offer.Table] for a number of columns.
+func (o *Offer) TableIn(width int) string {
 	var blocks []string
 	for _, c := range o.Choices {
-		blocks = append(blocks, c.block())
+		blocks = append(blocks, c.block(width))
 	}
 	return "To continue:\n" + strings.Join(blocks, "or:\n")
 }
 
 // block returns the lines of a choice in a [Offer.Table].
-func (c Choice) block() string {
+func (c Choice) block(width int) string {
 	facts := row("if:", c.If) + row("first:", c.First) + row("keeps:", c.Keeps) + row("loses:", c.Loses) +
 		row("note:", c.Note)
-	text := safetext.Wrap(facts) + "  " + c.Command.String() + "\n"
+	text := safetext.Wrap(facts, width) + "  " + c.Command.String() + "\n"
 	if c.Then != nil {
-		text += "and afterwards:\n" + c.Then.block()
+		text += "and afterwards:\n" + c.Then.block(width)
 	}
 	return text
 }

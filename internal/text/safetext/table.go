@@ -29,7 +29,7 @@ func Table(header []string, rows [][]string, width int) string {
 			if fits(i, cell) {
 				line = fmt.Sprintf("%-*s%s", starts[i], line, Line(cell))
 			} else if n > 0 && cell != "" {
-				below += Wrap("  "+strings.ToLower(header[i])+": "+Line(cell)) + "\n"
+				below += Wrap("  "+strings.ToLower(header[i])+": "+Line(cell), width) + "\n"
 			}
 		}
 		b.WriteString(strings.TrimRight(line, " ") + "\n" + below)

@@ -39,9 +39,10 @@ func NewExpireCommand(env *wiring.Env) *cobra.Command {
 retention.delete_after ago, in each store by itself. "requorum list" shows the date, and "requorum keep"
 keeps a backup. It also removes incomplete uploads. If a store cannot be listed, it deletes nothing.
 
-It changes nothing and exits with 14 if something looks like a mistake: a wrong clock, backups with a date
-in the future, a retention that gives up more than half of the backups, most backups failed their
-verification, or the last backup before a loss of more than half of the keys would be given up.
+It changes nothing and exits with 14 if something looks like a mistake: a clock or the date of a backup is off by
+more than 10 minutes; most backups, and at least three, failed their verification; the last backup before a loss of
+more than half of the keys would be given up; or the retention gives up most backups, and at least five, unless that
+is only because many were taken since the last expire.
 
 It also removes the records of runs after 90 days. These stay: records of restores and drills, the newest of
 each kind and result, and all since the newest backup.
@@ -56,7 +57,7 @@ With --store, --keep is the retention. Backups that are signed or come from a co
 	cmd.Flags().BoolVar(&f.atOnce, "now", false, "delete what is marked, or would be marked, at once")
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask before --now deletes")
 	cmd.Flags().BoolVar(&f.acceptUnusual, "accept-unusual", false,
-		"continue although something looks like a mistake; --dry-run shows what")
+		"continue although something looks like a mistake; --plan shows what")
 	from.AddEndpoints(cmd)
 	from.AddKeep(cmd)
 	return cmd
@@ -203,8 +204,8 @@ func ExpireOptions(t *wiring.Target, repo *repository.Repository) backup.ExpireO
 func refuseUnusual(t *wiring.Target, err error) error {
 	return agents.Refusal{
 		What: err.Error(),
-		Risk: "backups that are needed may be deleted; " + t.Mention("expire", t.Cluster.Name, "--dry-run") + " shows which",
-	}.Offering(advice.Repeat(advice.Switch("--accept-unusual")).Losing("the backups that --dry-run shows"))
+		Risk: "backups that are needed may be deleted; " + t.Mention("expire", t.Cluster.Name, "--plan") + " shows which",
+	}.Offering(advice.Repeat(advice.Switch("--accept-unusual")).Losing("the backups that --plan shows"))
 }
 
 // confirmDeletion asks before backups are deleted without delay. If no backup would be deleted, it does not ask.
@@ -227,7 +228,7 @@ func confirmDeletion(ctx context.Context, t *wiring.Target, policy catalog.Polic
 	what := fmt.Sprintf("expire --now deletes %s of %s without delay", catalog.Count(leaving, "backup"),
 		t.Cluster.Name)
 	if !cli.IsTerminal(t.In) {
-		return cli.NeedsYes("%s and must be confirmed: there is no terminal to ask on, so give --yes; --dry-run "+
+		return cli.NeedsYes("%s and must be confirmed: there is no terminal to ask on, so give --yes; --plan "+
 			"shows them", what)
 	}
 	t.PrintNote("%s. This cannot be undone.", what)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/recovery/summary"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -46,10 +47,17 @@ func listRanges(ctx context.Context, a *cli.App, targets []*wiring.Target) error
 	return cmp.Or(a.Table([]string{"CLUSTER", "LINE", "STATE", "REVISIONS", "FROM", "UNTIL"}, table), partly)
 }
 
-// noteRanges prints one line about the ranges of the cluster's backups.
+// noteRanges prints the times and revisions that can be restored.
 func noteRanges(ctx context.Context, a *cli.App, repo *repository.Repository, snaps []catalog.Snapshot) {
 	ranges, _ := repo.Ranges(ctx, snaps, summaryReads) // the summary shows what is unknown, and --ranges why
-	if len(ranges) > 0 {
-		a.PrintNote("restorable: %s (see --ranges)", ranges.Summary())
+	if len(ranges) == 0 {
+		return
 	}
+
+	times := ""
+	newest, now := ranges[len(ranges)-1], cli.Now()
+	if newest.State == catalog.RangeExact && !newest.From.IsZero() && !newest.Until.IsZero() {
+		times = fmt.Sprintf("from %s to %s\n  ", summary.Moment(newest.From, now), summary.Moment(newest.Until, now))
+	}
+	a.PrintNote("restorable: %s%s (see --ranges)", times, ranges.Summary())
 }

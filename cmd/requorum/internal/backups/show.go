@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -28,7 +30,7 @@ func NewShowCommand(env *wiring.Env) *cobra.Command {
 		SuggestFor: []string{"info", "describe", "inspect"},
 		Short:      "Show what one backup contains, and how it was checked",
 		Long: `ID is an id or a unique prefix of one, "latest" (the default), a revision, or a moment such as "2h ago",
-"15:10" or 2026-11-22T05:55:00Z (the last backup at or before it).`,
+"15:10" or 2026-11-22T05:55:00Z (the last backup at or before it). -v adds the checksums.`,
 		Args: env.ClusterAndOptional,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runShow(cmd.Context(), env, f, args[0], append(args, "latest")[1])
@@ -52,6 +54,9 @@ func runShow(ctx context.Context, env *wiring.Env, f showFlags, name, ref string
 		return err
 	}
 	finder, point, err := t.FindPointIn(ctx, repo, state.Request{At: ref, Whole: true})
+	if errors.Is(err, catalog.ErrNothingToRestore) && !errors.As(err, new(*advice.Error)) {
+		return &advice.Error{Err: err, Offer: advice.Of(advice.Run("list").Noting("shows the backups"))}
+	}
 	if err != nil {
 		return err
 	}
@@ -112,16 +117,21 @@ func showManifest(a *cli.App, snap catalog.Snapshot, m catalog.Manifest, drill *
 	}
 	line("size", "%s raw, %s stored in %s, codec %s",
 		catalog.Size(m.Data.Bytes), catalog.Size(storedBytes(m)), strings.Join(snap.Stores, ", "), m.Codec)
-	line("sha256", "%s raw", m.Data.SHA256)
-	line("", "%s stored", m.Data.StoredSHA256)
-	line("hashkv", "%08x at revision %d", m.HashKV.Hash, m.HashKV.Revision)
+	if !a.IsBriefScreen() {
+		line("sha256", "%s raw", m.Data.SHA256)
+		line("", "%s stored", m.Data.StoredSHA256)
+		line("hashkv", "%08x at revision %d", m.HashKV.Hash, m.HashKV.Revision)
+	}
 	for _, path := range m.Files {
 		line("file", "%s", path)
 	}
 	for _, p := range m.Proofs {
-		if p.OK {
+		switch {
+		case p.OK && a.IsBriefScreen():
+			line("check", "ok  %s", p.Name)
+		case p.OK:
 			line("check", "ok  %s (%s) %s", p.Name, safetext.Plain(p.Where), p.Detail)
-		} else { // early manifests have what could not be compared; what differed was never stored
+		default: // early manifests have what could not be compared; what differed was never stored
 			line("not proven", "%s: %s", p.Name, p.Detail)
 		}
 	}
@@ -164,7 +174,9 @@ func showFacts(a *cli.App, f catalog.Facts) {
 	}
 	for _, agent := range f.Agents {
 		if strings.TrimSpace(string(agent.Data)) == "[]" {
-			safetext.Linef(a.Out, "%-14s %s: no keys in this backup", "agent", agent.Name)
+			if !a.IsBriefScreen() {
+				safetext.Linef(a.Out, "%-14s %s: no keys in this backup", "agent", agent.Name)
+			}
 			continue
 		}
 		safetext.Linef(a.Out, "%-14s %s", "agent", agent.Name)

@@ -144,7 +144,8 @@ func (a *App) startReporter() {
 
 // NewReporter returns a reporter of progress for a stream.
 func (a *App) NewReporter(to io.Writer) *progress.Reporter {
-	r := progress.New(safetext.Raw(to), columns(to))
+	r := progress.New(withColour(safetext.Raw(to)), columns(to))
+	r.TextWidth = widthOf(to)
 	r.Bars = withoutSession(safetext.Raw(to))
 	if !a.IsDetailed() {
 		r.Brief = a.Shorten

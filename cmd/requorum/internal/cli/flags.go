@@ -34,6 +34,13 @@ func AddPlan(cmd *cobra.Command, set *bool, usage string) {
 	cmd.PreRun = func(*cobra.Command, []string) { *set = *plan || *dryRun }
 }
 
+// isPlan reports whether the command has a flag of [AddPlan].
+func (a *App) isPlan() bool {
+	plan, _ := a.Flags.GetBool("plan") // false for a command without the flag
+	dryRun, _ := a.Flags.GetBool("dry-run")
+	return plan || dryRun
+}
+
 // MoreOutputs is the annotation of a command with further values of --output.
 const MoreOutputs = "outputs"
 

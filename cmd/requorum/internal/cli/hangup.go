@@ -18,7 +18,8 @@ import (
 
 // OutliveHangup lets a command continue when the person at it is gone: after SIGHUP, or when its output can no longer
 // be written. All that it prints from this call on is then kept in a file in dir, and [App.Ask] returns an error.
-// Commands that stop etcd call it, because no one would be there to start etcd again.
+// Commands that stop etcd call it, because no one would be there to start etcd again. With --plan, no file is
+// written, because nothing happens that a person must read afterwards.
 func (a *App) OutliveHangup(dir, cluster string) {
 	s := a.session
 	s.mu.Lock()
@@ -27,6 +28,7 @@ func (a *App) OutliveHangup(dir, cluster string) {
 		return
 	}
 	s.path = filepath.Join(dir, hangupFile(cluster, a.Began.UTC().Format(hangupTime)))
+	s.isPlan = a.isPlan()
 	if signal.Ignored(syscall.SIGHUP) { // under nohup
 		return
 	}
@@ -71,7 +73,8 @@ type session struct {
 	ended  chan struct{} // closed at the hangup
 
 	mu      sync.Mutex
-	path    string       // of the file; empty unless the command outlives a hangup
+	path    string // of the file; empty unless the command outlives a hangup
+	isPlan  bool
 	printed bytes.Buffer // before the hangup
 	file    io.Writer    // nil before the hangup
 }
@@ -82,7 +85,7 @@ func joinSession(std Streams) (Streams, *session) {
 		return std, joined.session
 	}
 	s := &session{stderr: std.Err, ended: make(chan struct{})}
-	std.Out, std.Err = &sessionStream{s, std.Out}, &sessionStream{s, std.Err}
+	std.Out, std.Err = &sessionStream{session: s, to: std.Out}, &sessionStream{session: s, to: std.Err}
 	return std, s
 }
 
@@ -92,6 +95,11 @@ func (s *session) hangUp() {
 		return
 	}
 	defer close(s.ended)
+	if s.isPlan {
+		s.file = io.Discard
+		return
+	}
+
 	dirErr := disk.MkdirAll(filepath.Dir(s.path))
 	f, err := os.OpenFile(s.path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600) // it is open until the process ends
 	if err != nil {
@@ -124,11 +132,21 @@ func (s *session) keepAnswer(line string) {
 // A sessionStream is stdout or stderr.
 type sessionStream struct {
 	*session
-	to io.Writer
+	to        io.Writer
+	hasColour bool // on the screen; the file gets plain text
+}
+
+// show writes to the person.
+func (s *sessionStream) show(p []byte) (int, error) {
+	if !s.hasColour {
+		return s.to.Write(p)
+	}
+	n, err := io.WriteString(s.to, colourLabels(string(p)))
+	return min(n, len(p)), err
 }
 
 func (s *sessionStream) Write(p []byte) (int, error) {
-	n, err := s.to.Write(p) // without the mutex, because a reader that pauses must not delay a hangup
+	n, err := s.show(p) // without the mutex, because a reader that pauses must not delay a hangup
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.path == "" {

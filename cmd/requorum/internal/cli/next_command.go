@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
@@ -70,18 +71,19 @@ func (a *App) choicesAfter(err error) []advice.Choice {
 }
 
 // RepairCause is the condition for repeating a command that has failed.
-const RepairCause = "resolve this error"
+const RepairCause = "fix the cause above"
 
 // choicesByKind returns the choices for an error of a package that knows no commands.
 func choicesByKind(err error) []advice.Choice {
 	list := advice.Run("list").Noting("shows the backups")
 	ofStore, isOfStore := errors.AsType[*storage.Error](err)
+	isPartlyDone := ExitCode(err, 0) == ExitPartly && !errors.As(err, new(checkError)) // check has codes of its own
 	switch {
 	case adviceFor(err) != "":
 		return nil
 	case errors.Is(err, restore.ErrAgents):
 		return []advice.Choice{advice.Run("check").After("do not restore again; repair what is marked NO")}
-	case errors.Is(err, restore.ErrPartly), isOfStore && ExitCode(err, 0) == ExitPartly: // it must not be repeated
+	case errors.Is(err, restore.ErrPartly), isOfStore && isPartlyDone: // it must not be repeated
 		return []advice.Choice{advice.Run("check").Noting("shows what is left to do")}
 	case errors.As(err, new(state.UnlistedError)):
 		return []advice.Choice{advice.After("bring the store back")}
@@ -95,10 +97,10 @@ func choicesByKind(err error) []advice.Choice {
 			advice.Run("expire").With(advice.Switch("--now")).Losing("the backups that the retention does not keep")}
 	case isOfStore && errors.Is(ofStore, syscall.EROFS):
 		return []advice.Choice{advice.After("make the read-only file system of the store writable")}
-	case isOfStore && errors.Is(ofStore.Kind, storage.ErrRefused): // this class says nothing about the remedy
-		return []advice.Choice{advice.After(cmp.Or(ofStore.Advice, RepairCause))}
 	case isOfStore:
-		return []advice.Choice{advice.After(RepairCause)}
+		return []advice.Choice{advice.After(cmp.Or(ofStore.Advice, RepairCause))}
+	case errors.As(err, new(*cluster.Unusable)):
+		return []advice.Choice{advice.Run("check").Noting("shows the cause, and how to repair it")}
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -99,7 +100,7 @@ func (a *App) PrintResult(v any, err error) error {
 
 // Table writes rows in columns on stdout.
 func (a *App) Table(header []string, rows [][]string) error {
-	width := safetext.Width
+	width := a.Width(a.Out)
 	if a.IsDetailed() {
 		width = math.MaxInt
 	}
@@ -121,14 +122,7 @@ func columns(w io.Writer) func() int {
 	if w = withoutSession(safetext.Raw(w)); !IsTerminal(w) || os.Getenv("TERM") == "dumb" {
 		return nil
 	}
-	fd := int(w.(*os.File).Fd())
-	return func() int {
-		width, _, err := term.GetSize(fd)
-		if err != nil || width <= 0 {
-			return 80
-		}
-		return width
-	}
+	return func() int { return cmp.Or(screenWidth(w), 80) }
 }
 
 // WarnUnread warns that a part of the stores could not be read. It returns the error that the command ends with.

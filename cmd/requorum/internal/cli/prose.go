@@ -19,24 +19,25 @@ func (a *App) Shorten(n failure.Note) string {
 // ShareFailures makes this command and its caller count as one command for [App.Shorten].
 func (a *App) ShareFailures(caller *App) { a.failures = caller.failures }
 
-// wrap makes the lines of a message fit the screen, unless the output is detailed.
-func (a *App) wrap(text string) string {
-	if a.IsDetailed() {
-		return text
+// Prose returns a writer for messages. It colours their labels, and makes their lines fit the screen unless the output
+// is detailed. Each write must consist of whole lines.
+func (a *App) Prose(to io.Writer) io.Writer {
+	if safe, ok := to.(*safetext.Writer); ok && screenWidth(to) > 0 {
+		to = &safetext.Writer{To: withColour(safe.To)}
 	}
-	return safetext.Wrap(text)
+	if a.IsDetailed() {
+		return to
+	}
+	return proseWriter{to, a.Width(to)}
 }
 
-// Prose returns a writer for messages, whose lines must fit the screen. Each write must consist of whole lines.
-func (a *App) Prose(to io.Writer) io.Writer { return proseWriter{to, a.wrap} }
-
 type proseWriter struct {
-	to   io.Writer
-	wrap func(string) string
+	to    io.Writer
+	width int
 }
 
 func (w proseWriter) Write(p []byte) (int, error) {
-	if _, err := io.WriteString(w.to, w.wrap(string(p))); err != nil {
+	if _, err := io.WriteString(w.to, safetext.Wrap(string(p), w.width)); err != nil {
 		return 0, err
 	}
 	return len(p), nil

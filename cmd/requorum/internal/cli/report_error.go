@@ -48,7 +48,7 @@ func (a *App) report(ctx context.Context, err error) {
 	case wasSignalled && !errors.Is(err, s):
 		fmt.Fprintf(a.Prose(a.Err), "requorum: %v: %s\n", s, a.describeError(err))
 	case rest != nil:
-		a.PrintError(rest)
+		fmt.Fprintf(a.Prose(a.Err), "requorum: %s\n", a.withoutOfferedAdvice(a.describeError(rest), err))
 	}
 	isCombined := len(slices.Compact(findOffers(err))) > 1
 	for _, r := range refusals {
@@ -58,7 +58,8 @@ func (a *App) report(ctx context.Context, err error) {
 		}
 	}
 	var unknown checkError
-	if errors.As(err, &unknown) && !a.JSON() {
+	wouldRepeat := a.IsBriefScreen() && IsTerminal(a.session.stderr)
+	if errors.As(err, &unknown) && !a.JSON() && !wouldRepeat {
 		first, _, _ := strings.Cut(err.Error(), "\n")
 		fmt.Fprintf(a.Out, "UNKNOWN: %s\n", first)
 	}
@@ -74,6 +75,16 @@ func (a *App) report(ctx context.Context, err error) {
 		}
 		_ = a.PrintJSON(map[string]any{"error": fields})
 	}
+}
+
+// withoutOfferedAdvice returns the text of an error without the advice of a store, if the offer below begins with it.
+func (a *App) withoutOfferedAdvice(text string, err error) string {
+	ofStore, isOfStore := errors.AsType[*storage.Error](err)
+	offer := a.offerAfter(err)
+	if a.IsDetailed() || !isOfStore || offer == nil || offer.Choices[0].First != ofStore.Advice {
+		return text
+	}
+	return strings.Replace(text, " ("+ofStore.Advice+")", "", 1)
 }
 
 // describeAnswer returns the ways past one refusal. Without -v, it does not repeat the steps of the first offered
@@ -102,7 +113,7 @@ func (a *App) describeAnswer(r agents.Refusal, offered *advice.Offer) string {
 func (a *App) printOffer(err error) *advice.Offer {
 	offer := a.offerAfter(err)
 	if repairContinues := a.IsRemedy && ExitCode(err, 0) == ExitPartly; offer != nil && !repairContinues {
-		fmt.Fprint(a.Err, offer.Table())
+		fmt.Fprint(a.Err, offer.TableIn(a.Width(a.Err)))
 	}
 	return offer
 }

@@ -63,10 +63,10 @@ func (a *App) MissingArgument(cmd *cobra.Command, argument string) error {
 		return Usage("%s", text)
 	}
 
-	err := Usage("%s; CLUSTER is %s", text, JoinOr(names))
 	if len(names) > 1 {
-		return err
+		return Usage("%s; CLUSTER is %s", text, JoinOr(names))
 	}
+	err := Usage("CLUSTER is missing: %s needs the name of the cluster, which is %s", cmd.Name(), names[0])
 	return &advice.Error{Err: err, Offer: advice.Of(a.RepeatWithCluster(cmd, names[0]))}
 }
 

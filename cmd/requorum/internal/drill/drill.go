@@ -110,6 +110,7 @@ func runDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, na
 	if f.live {
 		return drillLive(ctx, t, f)
 	}
+	t.Reporter.EnterSandbox()
 	o, err := drillOptions(ctx, t, f, "command", "")
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 )
 
 // liveEffects is what every live drill does to clients.
-const liveEffects = "No acknowledged write of a key without a lease is lost. But etcd is away for a moment, all " +
+const liveEffects = "No acknowledged write of a key without a lease is lost. But etcd is down for a moment, all " +
 	"watches and leases end, and programs that do not read again need a restart."
 
 // drillLive runs a drill on the real members, after a question.
@@ -25,7 +25,7 @@ func drillLive(ctx context.Context, t *wiring.Target, f drillFlags) error {
 	if !t.Cluster.LiveDrills {
 		return agents.Refusal{
 			What: fmt.Sprintf("cluster %s is not marked for live drills", name),
-			Risk: "a live drill stops etcd on every member and restores the cluster: etcd is away for a moment, and " +
+			Risk: "a live drill stops etcd on every member and restores the cluster: etcd is down for a moment, and " +
 				"all watches and leases end",
 		}.Offering(advice.After("set live_drills: allowed in the configuration").OnlyIf("the clients of " + name +
 			" can bear that"))

@@ -72,6 +72,7 @@ func showDrill(t *wiring.Target, r drills.Report) {
 	} else {
 		w.summary()
 	}
+	w.cause()
 	w.losses()
 	for _, line := range r.Outage.Lines() {
 		w.line("  outage    %s", line)
@@ -84,12 +85,6 @@ func showDrill(t *wiring.Target, r drills.Report) {
 	if r.Readiness != nil {
 		r.Readiness.Write(t.Prose(t.Out), t.CompleteAdvice, t.Shorten)
 	}
-	if f := r.Failure; f != nil {
-		w.line("  failed    step %s (exit code %d)", nameStep(w.of.App, f.Step), f.Code)
-		w.line("  expected  %s", f.Expected)
-		w.line("  found     %s", t.Shorten(failure.Note{Text: f.Found, Err: r.Quoted}))
-		w.line("  try       %s", f.Try)
-	}
 	for _, n := range r.Notes {
 		w.line("  note      %s", t.Shorten(failure.Note{Text: n, Err: r.Quoted}))
 	}
@@ -97,6 +92,18 @@ func showDrill(t *wiring.Target, r drills.Report) {
 	if !t.IsDetailed() {
 		w.line("Drill of %s: %s", r.Cluster, verdict)
 	}
+}
+
+// cause writes why the drill has failed, if it has.
+func (w drillWriter) cause() {
+	f := w.Failure
+	if f == nil {
+		return
+	}
+	w.line("  failed    step %s (exit code %d)", nameStep(w.of.App, f.Step), f.Code)
+	w.line("  found     %s", w.of.Shorten(failure.Note{Text: f.Found, Err: w.Quoted}))
+	w.line("  expected  %s", f.Expected)
+	w.line("  try       %s", f.Try)
 }
 
 // summary writes the source, and what the steps have proven.

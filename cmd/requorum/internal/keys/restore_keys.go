@@ -45,7 +45,9 @@ it is. After an interruption, the same command continues. Keys with a lease stay
 Patroni's own keys except config. So does a key that may have changed between the last known state and the
 one of --at (exit code 3). The keys are saved first, for 30 days. The last line is the command that undoes
 the writes. Without --at, --overwrite and --exact, a missing KEY gets its last stored value.`,
-		Example: `  requorum restore-keys dcs /app/ --prefix --at "2h ago"`,
+		Example: `  requorum restore-keys etcd /app/config
+  requorum restore-keys etcd /app/ --prefix --at "2h ago"
+  requorum restore-keys default /app/config --store /mnt/backups`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			flagsNameKeys := len(f.Prefixes)+len(f.keys) > 0 || f.undo != ""
 			if len(args) == 1 && !flagsNameKeys && !f.all && isNoCluster(env.App, cmd, args[0]) {
@@ -106,7 +108,7 @@ func RunRestoreKeys(ctx context.Context, env *wiring.Env, f RestoreKeysFlags, na
 		return err
 	}
 	if f.mayAsk() && !cli.IsTerminal(env.In) {
-		return cli.NeedsYes("there is no terminal to ask on, so give --yes; --dry-run shows what would be written")
+		return cli.NeedsYes("there is no terminal to ask on, so give --yes; --plan shows what would be written")
 	}
 
 	t, err := env.TargetOr(&f.from, name)
@@ -283,7 +285,7 @@ func confirmWrites(ctx context.Context, t *wiring.Target, d writeDecision) error
 
 	switch d.action {
 	case nothingToWrite:
-		t.PrintNote("nothing to write; %s shows when keys were changed, for --at", spellLog(t))
+		t.PrintNote("nothing to write. To find another state for --at: %s", spellLog(t))
 	case showOnly:
 		t.PrintNote("would write %s", keys)
 	case writeIfConfirmed:

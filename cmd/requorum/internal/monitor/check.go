@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,7 +14,6 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/monitor/check"
-	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/sys/notice"
 	"github.com/requorum/requorum/internal/text/problem"
@@ -135,28 +133,35 @@ func describeBackups(c *check.Result) string {
 		last = fmt.Sprintf("last backup %s old", catalog.Age(clock.Seconds(c.LastBackup.AgeSeconds)))
 	}
 	if c.Capture != nil {
-		what := "all stored"
-		if slices.ContainsFunc(c.Problems, func(p check.Entry) bool { return p.Name == health.Capture }) {
-			what = "best store complete"
-		}
-		last += fmt.Sprintf(", %s %s ago", what, catalog.Age(clock.Seconds(c.Capture.AgeSeconds)))
+		last += fmt.Sprintf(", changes stored until %s ago", catalog.Age(clock.Seconds(c.Capture.AgeSeconds)))
 	}
 	return last
 }
 
-// showCheck prints a result. hasTimer means that a problem would report an old answer about readiness.
-func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
-	members, last := check.DescribeMembers(c.Members, c.Serving), describeBackups(c)
-	word := strings.ToUpper(cmp.Or(string(c.Worst()), "ok"))
-	problems := catalog.Count(len(c.Problems), "problem")
+// showVerdict prints the first line of a result. Monitoring systems read only this line, so in a pipe it stays whole,
+// and also names what was not checked.
+func showVerdict(a *cli.App, c *check.Result, hasTimer bool) {
+	line := fmt.Sprintf("%s: %s: %s, %s, %s", strings.ToUpper(cmp.Or(string(c.Worst()), "ok")), c.Cluster,
+		check.DescribeMembers(c.Members, c.Serving), describeBackups(c), catalog.Count(len(c.Problems), "problem"))
+	if a.IsBriefScreen() {
+		safetext.Linef(a.Prose(a.Out), "%s", line)
+		return
+	}
+
 	if untried := describeUntried(a, c, hasTimer); untried != "" {
-		problems += "; " + untried
+		line += "; " + untried
 	}
 	if len(c.UnseenParts) > 0 {
-		problems += "; not seen: " + strings.Join(c.UnseenParts, ", and ")
+		line += "; not seen: " + strings.Join(c.UnseenParts, ", and ")
 	}
-	safetext.Linef(a.Out, "%s: %s: %s, %s, %s", word, c.Cluster, members, last, problems)
-	out := a.Prose(a.Out) // monitoring systems read the first line, which stays whole
+	safetext.Linef(a.Out, "%s", line)
+}
+
+// showCheck prints a result. hasTimer means that a problem would report an old answer about readiness.
+func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
+	showVerdict(a, c, hasTimer)
+
+	out := a.Prose(a.Out)
 	if c.First != "" {
 		safetext.Linef(out, "FIRST: %s", c.First)
 	}

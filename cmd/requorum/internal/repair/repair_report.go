@@ -338,7 +338,7 @@ func (r *repairRun) judge(result repair.Result, report repaired) (outcome string
 	case r.isUncompared(report):
 		return "serves, but without its backups it is unknown whether it has all its data", cli.ExitOK
 	case report.OK && len(r.steps) == 0:
-		return "needs no repair: etcd is healthy", cli.ExitOK
+		return "needs no repair: it is healthy", cli.ExitOK
 	case report.OK && !isPartly:
 		return fmt.Sprintf("is repaired, in %.0f s", report.Seconds), cli.ExitOK
 	case result.Verdict() == diagnosis.NotCompared && len(r.checked.Critical()) == 0:

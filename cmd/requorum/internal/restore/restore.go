@@ -16,7 +16,6 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/store/trust"
-	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -36,6 +35,7 @@ command that continues. --yes does not override that. After an interruption, the
 
 With --data-dir, it needs no configuration, root or SSH, and you stop and start etcd yourself:
   requorum restore --store URL --data-dir DIR [--at '10m ago']
+
 For several members or Patroni, run that once: it writes one file, and prints the command for each host.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
@@ -60,8 +60,8 @@ For several members or Patroni, run that once: it writes one file, and prints th
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.At, "at", "",
-		"`WHAT` to restore: an id, exactly this revision, or a moment such as \"2h ago\" "+
-			"(default the newest)")
+		"`WHAT` to restore: a backup ID, a revision, or a moment such as \"2h ago\" "+
+			"(default newest, including captured changes)")
 	flags.StringVar(&f.Before, "before", "", "the state before the last change of `KEY`")
 	flags.StringVar(&f.From, "from", "",
 		"`SOURCE`: store, store:NAME, survivor:MEMBER or file:PATH "+
@@ -165,7 +165,7 @@ func showPlan(t *wiring.Target, plan restore.Plan, err error) error {
 		t.PrintPlan(t.Out, plan)
 	}
 	if err == nil && t.Brief != nil && !t.IsRemedy {
-		fmt.Fprint(t.Out, safetext.Wrap("Nothing was changed. To do it: "+t.Repeat(nil, "plan", "dry-run")+"\n"))
+		fmt.Fprintln(t.Prose(t.Out), "Nothing was changed. To do it:", t.Repeat(nil, "plan", "dry-run"))
 	}
 	return err
 }

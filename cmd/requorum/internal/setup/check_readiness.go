@@ -59,7 +59,7 @@ func runCheckReadiness(ctx context.Context, env *wiring.Env) error {
 	}
 	renewFetchedFiles(ctx, env, cfg)
 
-	hasFailed := slices.ContainsFunc(checkReadiness(ctx, env, cfg, nil), (*readiness.Result).HasFailed)
+	hasFailed := slices.ContainsFunc(checkReadiness(ctx, env, cfg, nil, depthReadiness), (*readiness.Result).HasFailed)
 	switch {
 	case !hasFailed:
 		return context.Cause(ctx)

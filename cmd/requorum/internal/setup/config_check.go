@@ -180,7 +180,7 @@ func checkConfigTo(ctx context.Context, env *wiring.Env, depth checkDepth) error
 		})
 	}
 	if isLoaded && depth == depthReadiness {
-		results = checkReadiness(ctx, env, cfg, problems)
+		results = checkReadiness(ctx, env, cfg, problems, depth)
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -204,6 +204,8 @@ func checkConfigTo(ctx context.Context, env *wiring.Env, depth checkDepth) error
 		return cli.CodeError{Code: cli.ExitPartly}
 	case env.JSON():
 		return nil
+	case depth == depthConnections && !env.IsDetailed(): // init goes on to its result
+		return nil
 	}
 	how := "every endpoint, host and store answers"
 	switch {
@@ -218,8 +220,9 @@ func checkConfigTo(ctx context.Context, env *wiring.Env, depth checkDepth) error
 }
 
 // checkReadiness returns and prints the readiness of each cluster whose stores, spool and SSH settings can be used.
+// depth is what the person has asked for. Below depthReadiness, a good result is one line.
 func checkReadiness(ctx context.Context, env *wiring.Env, cfg *config.Config,
-	known config.Problems) []*readiness.Result {
+	known config.Problems, depth checkDepth) []*readiness.Result {
 	results := []*readiness.Result{}
 	for _, cl := range cfg.Sorted() {
 		isBroken := func(store string) bool { return known.Within("stores." + store) }
@@ -231,7 +234,9 @@ func checkReadiness(ctx context.Context, env *wiring.Env, cfg *config.Config,
 		t.PreparePatroniMachines(ctx)
 		if results = append(results, r); !env.JSON() && ctx.Err() == nil {
 			safetext.Linef(env.Prose(env.Out), "%s: %s", cl.Name, r.Verdict())
-			r.Write(env.Prose(env.Out), t.CompleteAdvice, t.Shorten)
+			if depth == depthReadiness || r.HasRemarks() || env.IsDetailed() {
+				r.Write(env.Prose(env.Out), t.CompleteAdvice, t.Shorten)
+			}
 		}
 		if missed := t.DescribeMissedRotation(); missed != "" {
 			env.PrintNote("warning: %s", missed)

@@ -151,7 +151,9 @@ func demoProduct(ctx context.Context, env *wiring.Env, configFile string) (p dem
 		})
 	}
 	p.Restore = func(ctx context.Context) (restore.Report, error) {
-		t.Narrate()
+		if t.Narrate(); t.Brief != nil {
+			t.Brief.HasOwnMembers = true
+		}
 		r, err := t.Restorer(ctx, wiring.RestoreFlags{Yes: true})
 		if err != nil {
 			return restore.Report{}, err

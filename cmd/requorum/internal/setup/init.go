@@ -38,8 +38,8 @@ func NewInitCommand(env *wiring.Env) *cobra.Command {
 		Short: "Write the configuration for the etcd here, and take the first backup",
 		Long: `Run it on a machine with an etcd member, or give --endpoints. It reads how etcd runs there, asks etcd for the
 other members, and inspects those that it can reach by SSH. Then it writes requorum.yaml, or
-/etc/requorum/requorum.yaml for root if the package is installed; -c names another file. It asks only where to
-store backups, and whether to encrypt them, and tests the store before it writes anything. At last it checks the
+/etc/requorum/requorum.yaml for root if the package is installed; -c names another file. It asks where to
+store backups and whether to encrypt them, and tests the store before it writes anything. Then it checks the
 configuration, and takes the first backup. Backups are signed with a new key, requorum-signing.key.
 
 With the package, it enables the service, which takes that backup. First it names the secrets that the service
@@ -51,10 +51,10 @@ If you repeat it, it does only what is left, such as starting the service or add
 stay. It changes nothing in etcd. The cluster is called etcd unless you give another name. A new name adds a cluster
 to the configuration, by default with the stores and keys of the first one.`,
 		Example: `  requorum init
-  requorum init dcs --store /mnt/backups --encrypt
-  requorum init dcs --store s3://backups --encrypt --share-secrets --daily-check
-  requorum init dcs --statefulset apisix/etcd --image registry.example/requorum:1
-  requorum init dcs --endpoints https://10.0.0.1:2379 --ca ca.pem --cert me.pem --key me-key.pem`,
+  requorum init etcd --store /mnt/backups --encrypt
+  requorum init etcd --store s3://backups --encrypt --share-secrets --daily-check
+  requorum init etcd --statefulset apisix/etcd --image registry.example/requorum:1
+  requorum init etcd --endpoints https://10.0.0.1:2379 --ca ca.pem --cert me.pem --key me-key.pem`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runInit(cmd.Context(), env, strings.Join(args, ""), f)
@@ -182,8 +182,8 @@ func finishInit(ctx context.Context, env *wiring.Env, d setup.Draft, f initFlags
 	}
 	if d.IdentityFile == keyName {
 		result.KeyFile = keyPath(env.App)
-		env.PrintNote("IMPORTANT: Copy %s to a safe place, away from this machine and the backups: without it, nobody "+
-			"can read them.", result.KeyFile)
+		env.PrintNote("IMPORTANT: Copy %s to a safe place, away from this machine and the backups: without it, the "+
+			"backups cannot be decrypted.", result.KeyFile)
 	}
 	if warning := d.Warning(); warning != "" {
 		env.PrintNote("warning: %s", warning)

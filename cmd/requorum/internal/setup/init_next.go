@@ -26,10 +26,11 @@ func canDecrypt(cl *config.Cluster) bool { return len(cl.Recipients) == 0 || cl.
 // A nextStep is a command with its purpose.
 type nextStep struct{ command, purpose string }
 
-// nextSteps returns the commands that a person probably wants now. The first one works on a healthy cluster.
+// nextSteps returns the commands that a person probably wants now. The first one works on a healthy cluster, and the
+// last one matters most.
 func (e ending) nextSteps(a *cli.App) []nextStep {
 	program := a.CommandPrefix()
-	steps := []nextStep{{program + "drill " + e.Cluster, "rehearse a restore; schedules.drill repeats it"}}
+	steps := []nextStep{{program + "drill " + e.Cluster, "rehearse a restore"}}
 	if !e.canDecrypt {
 		steps[0] = nextStep{program + "list " + e.Cluster, "show the backups"}
 	}
@@ -40,7 +41,7 @@ func (e ending) nextSteps(a *cli.App) []nextStep {
 	case e.flags.cron:
 		return append(steps, nextStep{"crontab -e", "add these lines:"})
 	case !e.Service:
-		return append(steps, nextStep{program + "serve", "take a backup every hour: run it as a service"})
+		return append(steps, nextStep{program + "serve", "backs up every hour; run it as a service"})
 	case e.Restore && !e.hasTriedTimer:
 		return append(steps, nextStep{program + "init " + e.Cluster + " --daily-check",
 			"check daily whether a restore would work"})
@@ -74,6 +75,9 @@ func (e ending) describeRestore(a *cli.App) string {
 
 func (e ending) print(a *cli.App) {
 	steps, width := e.nextSteps(a), 0
+	if !a.IsDetailed() {
+		steps = steps[len(steps)-1:]
+	}
 	for _, step := range steps {
 		width = max(width, len(step.command))
 	}

@@ -45,7 +45,8 @@ func setUpReadiness(ctx context.Context, env *wiring.Env, end *ending) error {
 		env.PrintNote("trying the daily check")
 		trial, end.hasTriedTimer = setup.TryDailyCheck(ctx), true
 	}
-	end.isReady = !slices.ContainsFunc(checkReadiness(ctx, env, t.Config, nil), (*readiness.Result).HasFailed)
+	results := checkReadiness(ctx, env, t.Config, nil, depthConnections)
+	end.isReady = !slices.ContainsFunc(results, (*readiness.Result).HasFailed)
 	if !end.isReady {
 		notReady = errNotReady
 	}

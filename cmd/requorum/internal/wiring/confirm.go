@@ -39,7 +39,7 @@ func (t *Target) askable(plan restore.Plan) error {
 		what = "member " + plan.Replace.Member
 	}
 	return cli.NeedsYes("a %s changes %s of %s and must be confirmed: there is no terminal to ask on, so give --yes; "+
-		"--dry-run shows the plan", plan.Kind, what, t.Cluster.Name)
+		"--plan shows it", plan.Kind, what, t.Cluster.Name)
 }
 
 // confirm shows the plan and asks whether to execute it.

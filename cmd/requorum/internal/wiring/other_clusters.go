@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/recovery/summary"
+	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
@@ -47,6 +48,10 @@ func (t *Target) AddOtherClusters(ctx context.Context, err error) error {
 	}
 	if len(choices) == 0 && !t.UsesFlags() { // no other command would get --store
 		choices = append(choices, advice.After("correct --store, or the name of the cluster"))
+	}
+	if len(choices) == 0 && len(others.paths) > 0 {
+		list := advice.RunGlobal("list").With(advice.Each("--store", others.urls...)...)
+		choices = append(choices, list.Noting("shows the backups of all clusters"))
 	}
 	if len(choices) == 0 {
 		return err
@@ -241,10 +246,10 @@ func findPaths(ctx context.Context, stores []string) ([]string, error) {
 	}
 
 	paths, err := setup.StoredPaths(ctx, cfg, cfg.Clusters[config.DefaultCluster])
-	if len(paths) > 0 || errors.Is(err, storage.ErrDenied) {
+	if err == nil || len(paths) > 0 || errors.Is(err, storage.ErrDenied) {
 		return paths, nil
 	}
-	return nil, err
+	return nil, &failure.Listing{Subject: "find the clusters", Err: err}
 }
 
 // WarnOfNewDefault warns a writer without a name that begins the cluster default beside other clusters. One of them

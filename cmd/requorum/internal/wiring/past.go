@@ -101,5 +101,5 @@ func PointJSON(p state.Point) map[string]any {
 // AddAt adds --at, for a command that reads one state.
 func AddAt(cmd *cobra.Command, at *string) {
 	cmd.Flags().StringVar(at, "at", "",
-		"`REVISION`, moment such as \"2h ago\", or ID of a backup (default the newest backup)")
+		"`REVISION`, moment such as \"2h ago\", or backup ID (default newest, including captured changes)")
 }

@@ -82,7 +82,7 @@ func (f *emptyFlags) AddEmpty(cmd *cobra.Command) {
 	flags.BoolVar(&f.empty, "empty", false,
 		"build a new, empty cluster for Patroni; refused while a backup or a member's disk can be read")
 	flags.BoolVar(&f.discardBackups, "discard-backups", false,
-		"with --empty: give up backups that are unreadable or away, and old data dirs")
+		"with --empty: give up backups that are unreadable or unreachable, and old data dirs")
 }
 
 // readEmpty reads the files of --patroni-config. With --empty, it also makes the empty cluster the source.

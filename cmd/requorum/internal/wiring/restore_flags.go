@@ -134,7 +134,7 @@ func RefuseWithoutHosts(t *Target) error {
 	restore := advice.Run("restore", t.Cluster.Name)
 	if t.IsByFlags() {
 		return &advice.Error{
-			Err:   cli.Usage("without a configuration, requorum has no way to the hosts, and restores with --data-dir"),
+			Err:   cli.Usage("--data-dir is missing: without a configuration, restore only writes a data dir"),
 			Offer: advice.Of(decide.OfferDataDir(restore)),
 		}
 	}

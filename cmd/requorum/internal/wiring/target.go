@@ -172,7 +172,7 @@ func (t *Target) DialTo(endpoints []string) (*cluster.Client, error) {
 		o.Endpoints = endpoints
 	}
 	if len(o.Endpoints) == 0 && t.IsByFlags() {
-		return nil, cli.Usage("--endpoints is missing: beside --store the configuration does not count")
+		return nil, cli.Usage("--endpoints is missing: with --store, the configuration file is not read")
 	}
 	if len(o.Endpoints) == 0 {
 		return nil, cli.Usage("cluster %s has no endpoints: give them in the configuration", t.Cluster.Name)

@@ -58,7 +58,7 @@ func RefuseUnencryptedFlags(t *Target, name string) error {
 	cfg := t.ReadableConfig()
 	for _, cl := range cfg.Sorted() {
 		if (name == "" || name == cl.Name) && len(cl.Recipients) > 0 {
-			return cli.Usage("%s encrypts the backups of %s, and does not count beside --endpoints and --store: leave "+
+			return cli.Usage("%s encrypts the backups of %s, but is not used with --endpoints and --store: leave "+
 				"these out, or give --recipient too", cfg.File, cl.Name)
 		}
 	}
