@@ -22,6 +22,7 @@ var varying = []struct{ pattern, by string }{
 	{`\d+\s+(second|minute)s?\s+ago`, "N ago"}, {`[\d.]+(\s+(s|kB))\b`, "N$1"}, {`(term|index) \d+`, "$1 N"},
 	{`127\.[\d.]+:\d+`, "ADDRESS"}, {`(?m)^  waiting for .*\n`, ""}, {`after revision \d+`, "after revision N"},
 	{`(?m)^warning: .*\s+is\s+in\s+memory\s.*\n(  .*\n)*`, ""}, {`version: [\d.]+`, "version: N"},
+	{`(?m)^warning: \S+ uses paths that a reboot .*\n(  .*\n)*`, ""},
 }
 
 // typed runs a line in a shell as a person would, with the default output, and returns all that it prints.
