@@ -73,11 +73,7 @@ func (fl *fleet) probeMembers(ctx context.Context, run string, deep bool) (*obse
 	if o.states, o.errs, err = fl.inspectFirst(ctx, run, deep); err != nil {
 		return nil, err
 	}
-	c, err := fl.Connect(clientURLs(fl.Members))
-	if err != nil {
-		return nil, fmt.Errorf("connect to cluster %s: %w", fl.Cluster, err)
-	}
-	defer func() { _ = c.Close() }() // only reads
+
 	defer fl.announce("waiting for the members of %s to answer", fl.Cluster)()
 	begun := time.Now()
 	if begun.Sub(fl.leaderlessAt) < electionPatience { // an earlier sight may be of another election
@@ -85,7 +81,7 @@ func (fl *fleet) probeMembers(ctx context.Context, run string, deep bool) (*obse
 	}
 	fl.leaderlessAt = time.Time{}
 	for {
-		if err := fl.askQuorum(ctx, c, run, o); err != nil {
+		if err := fl.askQuorum(ctx, fl.Members, run, o); err != nil {
 			return nil, err
 		}
 		if len(o.healthy) > 0 || !fl.configuredVoters(o).MayElect() || time.Since(begun) > fl.electionWait(o) {
@@ -173,10 +169,32 @@ func (o *observation) hostDelay() time.Duration {
 // errAskedOnHost is the error of a member that did not answer from here before its host did.
 var errAskedOnHost = errors.New("no answer so far, and its own host was asked instead")
 
-// askQuorum asks every member whether it has a quorum: first from here, then those that run and do not answer on their
-// hosts. An etcd that has found no quorum since its start accepts connections and does not respond. It is not waited
-// for once its host has proven that.
-func (fl *fleet) askQuorum(ctx context.Context, c *cluster.Client, run string, o *observation) error {
+// askQuorum asks members whether they have a quorum. If one has formed between their answers, it asks them again.
+func (fl *fleet) askQuorum(ctx context.Context, members []Placed, run string, o *observation) error {
+	err := fl.askQuorumOnce(ctx, members, run, o)
+	if err == nil && len(o.healthy) > 0 && slices.ContainsFunc(o.statuses, o.mayPrecedeQuorum) {
+		return fl.askQuorumOnce(ctx, members, run, o)
+	}
+	return err
+}
+
+// mayPrecedeQuorum reports whether the answer of a member may be from before its cluster began to serve.
+func (o *observation) mayPrecedeQuorum(s cluster.MemberStatus) bool {
+	wasUnreachable := errors.Is(s.Err, cluster.ErrUnreachable) && !errors.Is(s.Err, cluster.ErrTLS)
+	return errors.Is(s.Err, cluster.ErrNoLeader) || (wasUnreachable && slices.Contains(o.healthy, s.Endpoint))
+}
+
+// askQuorumOnce asks from here first, and then asks those that run and do not answer on their hosts. An etcd that has
+// found no quorum since its start accepts connections and does not respond. It is not waited for once its host has
+// proven that.
+func (fl *fleet) askQuorumOnce(ctx context.Context, members []Placed, run string, o *observation) error {
+	// An earlier client would repeat its last error until it dials again.
+	c, err := fl.Connect(clientURLs(members))
+	if err != nil {
+		return fmt.Errorf("connect to cluster %s: %w", fl.Cluster, err)
+	}
+	defer func() { _ = c.Close() }() // only reads
+
 	o.healthy, o.hidden = nil, map[string][]string{}
 	running := slices.DeleteFunc(fl.targets(), func(m Placed) bool {
 		s, inspected := o.states[m.Name]

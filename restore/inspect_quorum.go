@@ -95,6 +95,8 @@ func (o *observation) voterOf(m Placed) decide.Voter {
 		}
 	case s.AwaitsRestart() && s.cannotStartAlone():
 		v.Quorum, v.Why = decide.QuorumNo, "its etcd has ended without a raft log"
+	case s.AwaitsRestart():
+		v.Quorum, v.Why, v.Electing = decide.QuorumNo, "its etcd has ended, and awaits its restart", true
 	case inspected:
 		v.Why, v.Electing = "its service is active, but no etcd answers", true
 	case o.errs[m.Name] != nil:

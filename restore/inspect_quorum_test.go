@@ -112,7 +112,7 @@ func TestWaitForARestart(t *testing.T) {
 		test.host.Active, test.host.Exits = true, 1
 		o := &observation{states: map[string]State{"a": test.host}}
 		voters := decide.Voters{o.voterOf(Placed{Member: Member{Name: "a"}})}
-		if voters.MayElect() != test.isAwaited || (voters.Quorum() == decide.QuorumNo) == test.isAwaited {
+		if voters.MayElect() != test.isAwaited || voters.Quorum() != decide.QuorumNo {
 			t.Errorf("%s: %+v", name, voters[0])
 		}
 	}

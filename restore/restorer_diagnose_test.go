@@ -56,3 +56,35 @@ func TestDiagnosisOfStartingMember(t *testing.T) {
 		t.Errorf("want an empty member: %+v, %v", d, err)
 	}
 }
+
+// A returningHost shows its member as killed. Its service starts it when the host is asked for the quorum.
+type returningHost struct {
+	restore.Host
+	start func()
+}
+
+func (h returningHost) Inspect(ctx context.Context, req restore.InspectRequest) (restore.State, error) {
+	if req.Ask {
+		h.start()
+	}
+	s, err := h.Host.Inspect(ctx, req)
+	s.Active = true
+	return s, err
+}
+
+// The refused connection from before the start is no sign that the member cannot be asked from here.
+func TestDiagnosisOfReturningMember(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	b.Kill(t)
+	r := b.restorer(nil)
+	r.Members[0].On = returningHost{r.Members[0].On, func() {
+		b.Members()[0].Start(t)
+		b.WaitHealthy(t)
+	}}
+
+	d, err := r.Diagnose(t.Context())
+	if err != nil || d.State != restore.StateServing || d.Facts.Members[0].Failure != nil {
+		t.Errorf("want a member that serves: %+v, %v", d.Facts.Members, err)
+	}
+}

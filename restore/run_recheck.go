@@ -116,12 +116,7 @@ func (x *execution) askOldMembers(ctx context.Context) (*observation, error) {
 	if len(running) == 0 {
 		return o, nil
 	}
-	c, err := x.Connect(clientURLs(running))
-	if err != nil {
-		return nil, fmt.Errorf("connect to cluster %s: %w", x.Cluster, err)
-	}
-	defer func() { _ = c.Close() }() // only reads
-	return o, x.fleet.askQuorum(ctx, c, x.plan.Run, o)
+	return o, x.fleet.askQuorum(ctx, running, x.plan.Run, o)
 }
 
 // findChangedSettings returns a key or an agent whose settings have changed since the plan, or "". Errors are ignored,

@@ -62,7 +62,7 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 		c.hosts = t.askHosts(ctx)
 	}
 	if hasRecovered(o, c.hosts) { // such as after an election
-		if again, err := t.observe(ctx, client); err == nil && again.Healthy > 0 {
+		if again, err := t.observeAt(ctx, nil); err == nil && again.Healthy > 0 {
 			o = again
 		}
 	}
@@ -157,6 +157,16 @@ func (t Target) observe(ctx context.Context, client *cluster.Client) (health.Obs
 	}
 }
 
+// observeAt is observe with new connections. Without endpoints, it asks the configured ones.
+func (t Target) observeAt(ctx context.Context, endpoints []string) (health.Observation, error) {
+	client, err := t.Connect(endpoints)
+	if err != nil {
+		return health.Observation{}, err
+	}
+	defer client.Close()
+	return t.observe(ctx, client)
+}
+
 // observeListed observes the cluster again, including members that are in the newest backup but not in the
 // configuration: after a replacement, they may be the cluster. Without such members, it returns o.
 func (t Target) observeListed(ctx context.Context, client *cluster.Client,
@@ -193,12 +203,7 @@ func (t Target) observeListed(ctx context.Context, client *cluster.Client,
 	if len(unnamed) == 0 {
 		return o, nil
 	}
-	more, err := t.Connect(slices.Concat(endpoints, unnamed))
-	if err != nil {
-		return o, nil
-	}
-	defer more.Close()
-	if all, err = t.observe(ctx, more); err != nil {
+	if all, err = t.observeAt(ctx, slices.Concat(endpoints, unnamed)); err != nil {
 		return o, nil
 	}
 	return all, unnamed
