@@ -70,11 +70,11 @@ func (b baseline) warnings(answers []answer) (all []string) {
 	}
 	if nodes := b.atRisk(answers, b.Furthest, b.Silence, b.Gone); len(nodes) > 0 {
 		all = append(all, adviseCopy(nodes))
-	} else if unread := b.Silence.describeUnread(); unread != "" {
+	} else if unread := b.Silence.describeUnread(); unread != "" && !b.isRestoredOnOneNode() {
 		all = append(all, unread)
 	}
 	last, known := b.primary()
-	isUnexplained := !known && !b.Unused && !b.Complete && !b.lacksOnlyGoneNodes(answers)
+	isUnexplained := !known && !b.Unused && !b.Complete && !b.lacksOnlyGoneNodes(answers) && !b.isRestoredOnOneNode()
 	if isUnexplained || b.mayMissSuccessor() || b.Furthest.Timeline > max(last.Position.Timeline, b.Then.Timeline) {
 		warning := "A newly added node may be the last primary: start it"
 		if !b.Hostless {

@@ -40,6 +40,12 @@ func (b baseline) mayHaveSlots(areMissingGivenUp bool) bool {
 	})
 }
 
+// isRestoredOnOneNode reports whether one node has a base backup, and all others are empty.
+func (b baseline) isRestoredOnOneNode() bool {
+	others := len(b.Asked) - 1
+	return len(b.Slotless.WithData) == 1 && others > 0 && len(b.Slotless.Empty) == others
+}
+
 // mustKeepSlots reports whether ignore_slots must outlast the hold: the leader may have had newer settings than the
 // plan saw, and there may be a slot that only these name.
 func (r *release) mustKeepSlots(h hold, leader contender) bool {

@@ -41,6 +41,10 @@ func TestNoSlotsToKeep(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			if warnings := strings.Join(base.Warnings, ". "); !test.isProtected && strings.Contains(warnings, "newly added") {
+				t.Errorf("no other node can have rows: %s", warnings)
+			}
+
 			opt := agents.Options{Baseline: &base, PatroniNodes: read, Source: kv}
 			if test.givesUp {
 				opt.AcceptUnverified = []string{"main"}

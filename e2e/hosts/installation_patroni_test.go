@@ -169,7 +169,7 @@ func (p *patroniLayout) comeBack() {
 	p.shell("cp -aT /srv/base "+p.postgresData+"; chown -R postgres: "+p.postgresData+"/", p.primary)
 	p.shell("systemctl start patroni", p.nodes...)
 
-	rebuilt := p.rebuild().Exits(p.t, command.ExitAgents, isRebuilt...)
+	rebuilt := p.rebuild().Exits(p.t, command.ExitAgents, isRebuilt...).Exits(p.t, command.ExitAgents, "clients are back")
 	if !says(rebuilt, "DATA LOSS SUSPECTED") || says(rebuilt, "ignore_slots") {
 		p.t.Fatal("the last lines must name the lost rows, and a base backup has no slots to keep")
 	}

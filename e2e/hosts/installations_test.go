@@ -227,9 +227,7 @@ func (l *life) enter(h *debian, page, line string) command.Result {
 // attempt is enter for a command that may fail.
 func (l *life) attempt(h *debian, page, line string) command.Result {
 	l.t.Helper()
-	// The pages on Kubernetes give the cluster its default name.
-	spelled := strings.ReplaceAll(regexp.QuoteMeta(line), " dcs", " (dcs|etcd)")
-	whole := regexp.MustCompile(fmt.Sprintf("(?m)^ *%s( +#.*)?$|`%[1]s`", spelled))
+	whole := regexp.MustCompile(fmt.Sprintf("(?m)^ *%s( +#.*)?$|`%[1]s`", regexp.QuoteMeta(line)))
 	if !whole.MatchString(must(l.t, "cat", "../../docs/"+page)) {
 		l.t.Fatalf("docs/%s lacks the command %s", page, line)
 	}

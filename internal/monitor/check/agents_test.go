@@ -32,3 +32,22 @@ func TestLossIsIrreversible(t *testing.T) {
 		}
 	}
 }
+
+// A rebuild asks whether a loss is accepted. It must not ask that about a client that is not back.
+func TestMayHaveLoss(t *testing.T) {
+	unproven := []agents.Check{{Name: agents.CheckBaseline}}
+	for _, test := range []struct {
+		verdict agents.Verdict
+		want    bool
+	}{
+		{agents.Verdict{Verdict: agents.DataLossSuspected, Checks: unproven}, true},
+		{agents.Verdict{Verdict: agents.Converged, OK: true, Checks: unproven}, true},
+		{agents.Verdict{Verdict: agents.NotBack, Checks: unproven}, false},
+	} {
+		detail, err := json.Marshal(restore.Report{Agents: []agents.Verdict{test.verdict}})
+		open := OpenVerdicts([]catalog.Run{{Kind: catalog.RestoreRecords, Detail: detail}}, nil)
+		if err != nil || len(open) != 1 || open[0].MayHaveLoss != test.want {
+			t.Errorf("%s: %+v, %v", test.verdict.Verdict, open, err)
+		}
+	}
+}

@@ -26,18 +26,25 @@ func OpenVerdicts(restores []catalog.Run, backups []catalog.Snapshot) (open []he
 	for _, r := range restores {
 		if what := DescribeUnproven(r, restores, backups); what != "" && r.Acknowledged == nil {
 			open = append(open, health.Verdict{Run: r.ID, Kind: r.Kind, Ended: r.Ended, What: what,
-				SuspectsLoss: suspectsLoss(r)})
+				SuspectsLoss: hasVerdict(r, suspectsLoss), MayHaveLoss: hasVerdict(r, mayHaveLoss)})
 		}
 	}
 	return open
 }
 
-// suspectsLoss reports whether a restore or rollback has found an agent that lacks some of its data.
-func suspectsLoss(r catalog.Run) bool {
+// hasVerdict reports whether a restore or rollback has a matching verdict on an agent.
+func hasVerdict(r catalog.Run, matches func(agents.Verdict) bool) bool {
 	var report restore.Report
 	err := json.Unmarshal(r.Detail, &report)
-	hasLoss := func(v agents.Verdict) bool { return v.Verdict == agents.DataLossSuspected }
-	return err == nil && slices.ContainsFunc(report.Agents, hasLoss)
+	return err == nil && slices.ContainsFunc(report.Agents, matches)
+}
+
+func suspectsLoss(v agents.Verdict) bool { return v.Verdict == agents.DataLossSuspected }
+
+// mayHaveLoss reports whether an agent is back, and a loss of its data is suspected or not excluded.
+func mayHaveLoss(v agents.Verdict) bool {
+	lacksBaseline := func(c agents.Check) bool { return c.Name == agents.CheckBaseline && !c.OK }
+	return suspectsLoss(v) || (v.OK && slices.ContainsFunc(v.Checks, lacksBaseline))
 }
 
 // DescribeUnproven returns what a restore or rollback that has ended did not prove: agents that are not back, data that
@@ -54,9 +61,8 @@ func DescribeUnproven(r catalog.Run, others []catalog.Run, backups []catalog.Sna
 		return "its report cannot be read, so it is unknown whether the clients are back"
 	}
 	var open []string
-	lacksBaseline := func(c agents.Check) bool { return c.Name == agents.CheckBaseline && !c.OK }
 	for _, v := range report.Agents {
-		if !v.OK || slices.ContainsFunc(v.Checks, lacksBaseline) {
+		if !v.OK || mayHaveLoss(v) {
 			open = append(open, DescribeVerdict(v))
 		}
 	}

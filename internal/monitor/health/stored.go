@@ -52,6 +52,7 @@ type Verdict struct {
 	What  string
 
 	SuspectsLoss bool // an agent is back without some of its data
+	MayHaveLoss  bool // it is, or that is not excluded
 }
 
 // Objectives are the objectives of the cluster's owner. If a value is zero, there is no such objective.

@@ -113,6 +113,9 @@ func (b *rebuildRun) complete(ctx context.Context) (err error) {
 	if err := b.reload(); err != nil { // with the secrets that init has saved
 		return err
 	}
+	if wait > 0 && len(r.Cluster.Agents) > 0 {
+		r.Reporter.Say("Watching the clients renew their leases ...")
+	}
 	if r.checked, err = check.Run(ctx, r.CheckTarget(), wait); err != nil {
 		return err
 	}
@@ -241,7 +244,7 @@ func (b *rebuildRun) askToStart(ctx context.Context, facts rebuild.ServiceFacts)
 	return r.askWhether(ctx, "this machine is to run the service, which takes the backups")
 }
 
-// acknowledgeLosses shows what the restore on the new machines has found to be lost, and ends its warning if a person
+// acknowledgeLosses shows what the restore on the new machines may have lost, and ends its warning if a person
 // accepts that. The question about the old machines cannot do so, because the loss was unknown then.
 func (b *rebuildRun) acknowledgeLosses(ctx context.Context) error {
 	r := b.run
@@ -258,12 +261,17 @@ func (b *rebuildRun) acknowledgeLosses(ctx context.Context) error {
 	backups, _ := repo.Marked(ctx)
 
 	for _, v := range check.OpenVerdicts(restores, backups) {
-		if !v.SuspectsLoss || v.Ended.Before(b.note.BackupTime) {
+		if !v.MayHaveLoss || v.Ended.Before(b.note.BackupTime) {
 			continue
 		}
 
 		r.say("Restore %s did not prove everything: %s", v.Run, safetext.Line(v.What))
-		isAccepted, err := r.askWhether(ctx, "the data's owner accepts this loss")
+		condition := "the data's owner accepts this possible loss"
+		if v.SuspectsLoss {
+			condition = "the data's owner accepts this loss"
+		}
+
+		isAccepted, err := r.askWhether(ctx, condition)
 		if err == nil && isAccepted {
 			err = r.runCommand(ctx, b.cause, advice.Run("runs acknowledge", r.Cluster.Name, v.Run).Command)
 		}
@@ -325,7 +333,12 @@ func (b *rebuildRun) conclude(report repaired) int {
 
 	isCritical := func(p check.Entry) bool { return p.Severity == problem.Critical }
 	isPartly := func(s repairStep) bool { return s.Code == cli.ExitPartly }
+	isMissing := func(v agents.Verdict) bool { return !v.OK }
+	areClientsBack := len(r.checked.Agents) > 0 && !slices.ContainsFunc(r.checked.Agents, isMissing)
 	switch {
+	case b.restoreCode == cli.ExitAgents && areClientsBack:
+		r.say("%s is rebuilt, and its clients are back, but they may lack data.", r.Cluster.Name)
+		return cli.ExitAgents
 	case b.restoreCode == cli.ExitAgents:
 		r.say("%s is rebuilt, but a client lacks data or is not back.", r.Cluster.Name)
 		return cli.ExitAgents
