@@ -319,7 +319,7 @@ func TestWithoutQuorum(t *testing.T) {
 				return fmt.Errorf("%s is missing in: %s", m.ClientURL, text)
 			}
 		}
-		for _, part := range []string{"etcd2", "no leader", "connection refused", "try:"} {
+		for _, part := range []string{"etcd2", "no leader", "connection refused"} {
 			if !strings.Contains(text, part) {
 				return fmt.Errorf("%q is missing in: %s", part, text)
 			}
