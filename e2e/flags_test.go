@@ -86,7 +86,7 @@ func TestByFlags(t *testing.T) {
 			serve.WaitStderr(t, "changes are captured")
 			u.run("backup", "prod").Exits(t, command.ExitOK) // serve needs none if the first is of the same second
 			etcdtest.Put(t, s.Client(t), "/app/01", "wrong")
-			until(t, "a captured change", func() bool { return strings.Contains(u.run("status").Stdout, "stored until") })
+			until(t, "a captured change", func() bool { return strings.Contains(u.run("status").Stdout, "all stored") })
 			serve.Signal(t, syscall.SIGTERM)
 			serve.Wait(t).Exits(t, command.ExitOK)
 

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/sys/notice"
 	"github.com/requorum/requorum/internal/text/problem"
@@ -133,7 +135,11 @@ func describeBackups(c *check.Result) string {
 		last = fmt.Sprintf("last backup %s old", catalog.Age(clock.Seconds(c.LastBackup.AgeSeconds)))
 	}
 	if c.Capture != nil {
-		last += fmt.Sprintf(", changes stored until %s ago", catalog.Age(clock.Seconds(c.Capture.AgeSeconds)))
+		what := "all stored"
+		if slices.ContainsFunc(c.Problems, func(p check.Entry) bool { return p.Name == health.Capture }) {
+			what = "changes stored until"
+		}
+		last += fmt.Sprintf(", %s %s ago", what, catalog.Age(clock.Seconds(c.Capture.AgeSeconds)))
 	}
 	return last
 }
