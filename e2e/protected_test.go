@@ -95,7 +95,8 @@ func survivesIntruder(t *testing.T, server storagetest.S3Server, bucket string) 
 	planted := s.backup("-c", "keyless.yaml")
 	s.intrude(own, first.ID)
 	s.run("check", "dcs", "--wait", "0").Exits(t, 2, "CRITICAL", "were hidden in", last, "were overwritten in", first.ID,
-		"without a valid signature are newer", planted.ID, "marked as failed", "captured changes were hidden")
+		"without a valid signature are newer", planted.ID, "marked as failed", "captured changes were hidden",
+		"if your signing key was missing")
 	s.run("verify", "dcs", first.ID).Exits(t, command.ExitOK)
 	s.lose()
 

@@ -48,6 +48,7 @@ func TestScreens(t *testing.T) {
 	r.recordMistakes()
 	r.recordRestores()
 	r.recordOutage()
+	r.recordDataDir()
 
 	for verb, got := range r.screens {
 		// Paths and durations differ in length, and so move the ends of lines.
@@ -90,6 +91,8 @@ func (r *recording) recordMistakes() {
 func (r *recording) recordRestores() {
 	etcdtest.Delete(r.t, r.Client(r.t), "/app/02")
 	r.show("requorum restore-keys dcs", command.ExitUsage)
+	r.show("requorum restore-keys dcs /app/ -y", command.ExitOK)
+	r.show("requorum restore-keys dcs /app/typo -y", command.ExitOK)
 	r.follow(r.follow(r.show("requorum restore-keys /app/02 -y", command.ExitUsage)))
 
 	r.follow(r.show("requorum restore dcs -y", command.ExitRefused))
@@ -104,19 +107,31 @@ func (r *recording) recordOutage() {
 	r.show(lastLine(r.show("requorum backup", command.ExitError)), checkCritical)
 	r.show("requorum restore dcs --at 2020-01-01", command.ExitNothing)
 	r.show("requorum restore --store store", command.ExitUsage)
+	r.show("requorum check --store store --endpoints $ETCD", checkCritical)
+	r.show("requorum restore --data-dir other", command.ExitRefused)
 
 	r.typed("requorum repair --plan 2>&1 | true", command.ExitOK)
 	if traces, _ := filepath.Glob(filepath.Join(r.spool, "hangup-*")); len(traces) > 0 {
 		r.t.Errorf("a plan whose reader has ended left %q", traces)
 	}
 
-	r.typed("mv age.key kept.key && requorum keygen -f age.key", command.ExitOK)
+	r.typed("mv age.key kept.key", command.ExitOK)
+	r.show("requorum repair --yes", command.ExitUsage)
+	r.typed("requorum keygen -f age.key", command.ExitOK)
 	r.show("requorum repair --yes", command.ExitDecrypt)
 	r.typed("mv age.key wrong.key && mv kept.key age.key", command.ExitOK)
 	r.follow(r.show("requorum repair </dev/null", command.ExitUsage))
 
 	r.show("requorum drill --at 2020-01-01", command.ExitNothing)
 	r.show("requorum drill --endpoints $ETCD --store store --identity-file wrong.key $SPOOL", command.ExitDecrypt)
+	r.typed("mv age.key kept.key", command.ExitOK)
+	r.show("requorum drill", command.ExitUsage)
+	r.typed("mv kept.key age.key", command.ExitOK)
+}
+
+func (r *recording) recordDataDir() {
+	r.show("requorum restore --data-dir data --plan --at 2020-01-01", command.ExitNothing)
+	r.show("requorum restore --data-dir data", command.ExitRefused)
 }
 
 // call matches a command of requorum up to the end of its line, and has its verb as a group.

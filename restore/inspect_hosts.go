@@ -291,8 +291,8 @@ func (fl *fleet) findVersion(o *observation, src *databaseSource) (version strin
 		check.Detail = src.serverVersion + ", as in the source; if your etcd differs, give --target-version"
 		return src.serverVersion, check, nil
 	}
-	return "", check, fmt.Errorf("the version of the servers is not known, neither from the hosts nor from "+
-		"the source: set target_version of cluster %s in the configuration, or give restore --target-version", fl.Cluster)
+	return "", check, fmt.Errorf("your etcd's version is not known (etcd --version shows it): "+
+		"give restore --target-version, or set target_version of cluster %s in the configuration", fl.Cluster)
 }
 
 // survivesKill reports whether members run, and none has a version with a known defect after a crash. The last such

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -23,5 +24,12 @@ func TestSmallHost(t *testing.T) {
 	}
 	if got := failed(1<<31 + 1); !slices.Equal(got, []string{"small"}) {
 		t.Errorf("a database that is too large is refused on %v", got)
+	}
+}
+
+func TestUnknownVersionSaysWhereToFindIt(t *testing.T) {
+	_, _, err := newRestoration(&Options{}).fleet.findVersion(&observation{}, &databaseSource{})
+	if err == nil || !strings.Contains(err.Error(), "etcd --version") {
+		t.Errorf("without a version, the error is %v", err)
 	}
 }

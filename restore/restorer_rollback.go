@@ -205,8 +205,7 @@ func (r *restoration) findRun(ctx context.Context, run string) (*HostRun, error)
 		}
 		return nil, fmt.Errorf("%w: no host remembers a run %s of cluster %s", ErrNothingToRollBack, run, r.Cluster)
 	}
-	return nil, fmt.Errorf("%w: no host remembers a run of cluster %s, such as a restore",
-		ErrNothingToRollBack, r.Cluster)
+	return nil, fmt.Errorf("%w: no restore of %s was found on its hosts", ErrNothingToRollBack, r.Cluster)
 }
 
 // revertDirs puts the old dirs back. It first marks the plan, so that the run cannot be resumed.

@@ -297,7 +297,7 @@ func TestKilledThenRolledBack(t *testing.T) {
 			// No host knew of the run yet: a prediction continues beside the locking and staging, and may come before
 			// both.
 			unknown := strings.Contains(out, "killed while it was planned") ||
-				strings.Contains(out, "no host remembers a run")
+				strings.Contains(out, "was found on its hosts")
 			if (point == "done:edit" || point == "done:predict") && unknown {
 				return
 			}

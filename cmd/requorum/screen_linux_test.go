@@ -57,7 +57,7 @@ func TestHelpFitsTheScreen(t *testing.T) {
 			t.Fatal(err)
 		}
 		for line := range strings.SplitSeq(shown(), "\n") {
-			if utf8.RuneCountInString(line) > 80 && !strings.HasPrefix(line, "  requorum ") {
+			if utf8.RuneCountInString(line) > 80 {
 				t.Errorf("%s has a long line: %s", call, line)
 			}
 		}

@@ -302,6 +302,14 @@ func (f finder) line(ref string) (Snapshot, string, error) {
 	return s, note, nil
 }
 
+// describeOldestAfter returns the time of the oldest backup if that is after a moment, or "". It needs [finder.byTime].
+func (f finder) describeOldestAfter(moment time.Time) string {
+	if n := len(f.snaps); n > 0 && f.snaps[n-1].Time.After(moment) {
+		return "the oldest backup is of " + f.snaps[n-1].Time.UTC().Format(time.RFC3339)
+	}
+	return ""
+}
+
 func (f finder) moment(ref string) (Snapshot, string, error) {
 	moment, err := ParseMoment(ref, f.now)
 	if err != nil {
@@ -315,7 +323,7 @@ func (f finder) moment(ref string) (Snapshot, string, error) {
 		s, other, ok = f.pick(func(s Snapshot) bool { return !f.imports[s.Line] && before(s) })
 		if !ok {
 			return Snapshot{}, "", notFoundf("no good backup is at or before %s%s", moment.UTC().Format(time.RFC3339),
-				reasonSuffix(note))
+				reasonSuffix(joinNotes(note, f.describeOldestAfter(moment))))
 		}
 		note = joinNotes(fmt.Sprintf("it is of line %s, before the current line %s", s.Line, f.current), other)
 	}

@@ -223,6 +223,9 @@ func (c *Config) Cluster(name string) (*Cluster, error) {
 		p.What = "no cluster was named"
 	}
 	p.Advice = "name one of " + join(names)
+	if len(names) == 1 {
+		p.Advice = "the only one is called " + names[0]
+	}
 	return nil, Problems{p}
 }
 

@@ -64,7 +64,7 @@ func TestLoad(t *testing.T) {
 		t.Errorf("got %+v, %v", cl, err)
 	}
 	if _, err := c.Cluster("other"); err == nil || !strings.Contains(err.Error(),
-		`no cluster "other"; name one of dcs`) {
+		`no cluster "other"; the only one is called dcs`) {
 		t.Errorf("an unknown cluster: %v", err)
 	}
 }

@@ -208,7 +208,7 @@ func (c *cluster) describeAnswers() Cause {
 	cause := Cause{Kind: Unknown, What: "quorum lost: " + strings.Join(found, "; "), Otherwise: c.readDisks()}
 	switch {
 	case c.Hosts.Access == NoMembers && c.Hosts.Distribution == "":
-		cause.Otherwise = append(c.offerWithoutHosts(), cause.Otherwise...)
+		cause.Otherwise = slices.Concat(c.offerStartByHand(), c.offerWithoutHosts(), cause.Otherwise)
 	case c.Hosts.Access == HostsFail:
 		cause.Otherwise = append(cause.Otherwise, c.offerWithoutHosts()...)
 	}
@@ -257,6 +257,17 @@ func (c *cluster) describeUnread(unread []string) Cause {
 		}
 	}
 	return found
+}
+
+// offerStartByHand returns the start of a single stopped member whose disk cannot be read. Among several members, those
+// that start first could outvote a newer disk.
+func (c *cluster) offerStartByHand() []advice.Choice {
+	isAloneAndStopped := c.size == 1 && len(c.Members) == 1 && c.Members[0].Answer == Closed
+	if !isAloneAndStopped || c.WentBack != nil {
+		return nil
+	}
+	return []advice.Choice{c.run("check").After("start it as usual").
+		OnlyIf("this etcd has one member, an intact data dir, and no Patroni")}
 }
 
 // offerWithoutHosts returns the restore that needs no host, unless a disk that was read has data. That disk may be

@@ -104,7 +104,7 @@ func (p Place) refuseData(dir string) error {
 		return agents.Refusal{
 			What: fmt.Sprintf("%s is not empty: it contains %s", dir, safetext.Command(e.Name())),
 			Risk: "that data may be newer than the backup, and is never overwritten",
-		}.Offering(advice.After("move the contents of " + dir + " to another place, and keep them"))
+		}.Offering(advice.After("stop any etcd that uses " + dir + ", move its contents away, and keep them"))
 	}
 	return nil
 }

@@ -83,8 +83,10 @@ func judgeSightings(sightings []sighting, newID string) error {
 	}
 	stop := advice.After("stop etcd on every member")
 	if newID == "" {
+		// The data dir of the call can be that of the running etcd.
+		asCopy := advice.Repeat(advice.Flag{Name: "--data-dir", Value: "copy"}, advice.Flag{Name: "--as", Value: "copy"})
 		return refusal.Offering(stop.Losing("what was written after the restored state"),
-			advice.Repeat(advice.Flag{Name: "--as", Value: "copy"}).OnlyIf("you want a copy, which no client uses"))
+			asCopy.OnlyIf("you want a copy, which no client uses"))
 	}
 
 	isOld := func(s sighting) bool { return s.clusterID != "" && s.clusterID != newID }

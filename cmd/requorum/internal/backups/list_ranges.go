@@ -58,6 +58,9 @@ func noteRanges(ctx context.Context, a *cli.App, repo *repository.Repository, sn
 	newest, now := ranges[len(ranges)-1], cli.Now()
 	if newest.State == catalog.RangeExact && !newest.From.IsZero() && !newest.Until.IsZero() {
 		times = fmt.Sprintf("from %s to %s\n  ", summary.Moment(newest.From, now), summary.Moment(newest.Until, now))
+		if newest.From.Equal(newest.Until) {
+			times = summary.Moment(newest.Until, now) + "\n  "
+		}
 	}
 	a.PrintNote("restorable: %s%s (see --ranges)", times, ranges.Summary())
 }

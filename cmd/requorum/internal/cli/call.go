@@ -63,7 +63,8 @@ func (c call) lists(flag advice.Flag) bool {
 func (c call) Repeat(more []advice.Flag, dropped ...string) string {
 	flags, args := c.Flags, c.Args
 	more = slices.DeleteFunc(slices.Clone(more), c.lists)
-	if at := flags.Lookup("at"); at != nil && !slices.Contains(c.replacedBy(more), "at") {
+	keepsAt := !slices.Contains(dropped, "at") && !slices.Contains(c.replacedBy(more), "at")
+	if at := flags.Lookup("at"); at != nil && keepsAt {
 		if ref, _ := state.ParseRef(at.Value.String(), c.Began); !ref.Moment.IsZero() {
 			more = append(more, advice.At(ref.Moment.Truncate(time.Millisecond).Format(time.RFC3339Nano)))
 		}

@@ -67,14 +67,14 @@ func (a *App) choicesAfter(err error) []advice.Choice {
 		}
 		return advice.Combine(offers...)
 	}
-	return choicesByKind(err)
+	return a.choicesByKind(err)
 }
 
 // RepairCause is the condition for repeating a command that has failed.
 const RepairCause = "fix the cause above"
 
 // choicesByKind returns the choices for an error of a package that knows no commands.
-func choicesByKind(err error) []advice.Choice {
+func (a *App) choicesByKind(err error) []advice.Choice {
 	list := advice.Run("list").Noting("shows the backups")
 	ofStore, isOfStore := errors.AsType[*storage.Error](err)
 	isPartlyDone := ExitCode(err, 0) == ExitPartly && !errors.As(err, new(checkError)) // check has codes of its own
@@ -90,8 +90,7 @@ func choicesByKind(err error) []advice.Choice {
 	case errors.As(err, new(notInBackupsError)):
 		return []advice.Choice{list.Noting("shows the backups; --at also accepts the ID of one")}
 	case errors.Is(err, restore.ErrNothingToRestore):
-		return []advice.Choice{list,
-			advice.Run("restore").With(advice.From("file:FILE")).OnlyIf("you have a snapshot from elsewhere, as FILE")}
+		return []advice.Choice{list, a.offerFile().OnlyIf("you have a snapshot from elsewhere, as FILE")}
 	case errors.Is(err, storage.ErrFull):
 		return []advice.Choice{advice.After("make room in the store"),
 			advice.Run("expire").With(advice.Switch("--now")).Losing("the backups that the retention does not keep")}
@@ -103,6 +102,15 @@ func choicesByKind(err error) []advice.Choice {
 		return []advice.Choice{advice.Run("check").Noting("shows the cause, and how to repair it")}
 	}
 	return nil
+}
+
+// offerFile returns the restore of a snapshot file. A restore into a data dir keeps its other flags, such as --plan.
+func (a *App) offerFile() advice.Choice {
+	choice := advice.Run("restore").With(advice.From("file:FILE"))
+	if writesDataDir := a.Flags.Lookup("decision") != nil && a.Flags.Changed("data-dir"); writesDataDir {
+		choice.Command.Line = a.Repeat(choice.Command.Flags, "at", "before")
+	}
+	return choice
 }
 
 // findOffers returns the offers of all errors in the tree of err.

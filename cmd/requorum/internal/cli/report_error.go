@@ -180,6 +180,9 @@ func AdviceIn(err error) string {
 	return ""
 }
 
+// ErrNoKeyFile means that the configured identity file does not exist.
+var ErrNoKeyFile = errors.New("the identity file is missing")
+
 // adviceFor returns advice that has no command, and that the error itself does not know.
 func adviceFor(err error) string {
 	switch {
@@ -187,6 +190,8 @@ func adviceFor(err error) string {
 		return ""
 	case errors.Is(err, restore.ErrDeclined):
 		return "nothing was changed; to continue, the name of the cluster must be typed as in the configuration"
+	case errors.Is(err, ErrNoKeyFile):
+		return "put your copy of the key at that path, or give --identity-file FILE"
 	case errors.Is(err, seal.ErrCannotDecrypt):
 		return "give the key that fits as identity_file in the configuration, or as --identity-file FILE"
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/recovery/summary"
 	"github.com/requorum/requorum/internal/store/failure"
@@ -20,6 +21,9 @@ import (
 
 // objectiveStep is the failed step of a drill that has only missed an objective.
 const objectiveStep = "objective"
+
+// fetchStep is the step that reads and decrypts the backup.
+const fetchStep = "fetch"
 
 // drillWriter writes the report of a drill for a person.
 type drillWriter struct {
@@ -82,9 +86,7 @@ func showDrill(t *wiring.Target, r drills.Report) {
 		w.line("  question  a restore will ask: %s; %s (%s)", q.What, q.Risk, q.Flag)
 	}
 	w.objectives()
-	if r.Readiness != nil {
-		r.Readiness.Write(t.Prose(t.Out), t.CompleteAdvice, t.Shorten)
-	}
+	w.readiness()
 	for _, n := range r.Notes {
 		w.line("  note      %s", t.Shorten(failure.Note{Text: n, Err: r.Quoted}))
 	}
@@ -104,6 +106,25 @@ func (w drillWriter) cause() {
 	w.line("  found     %s", w.of.Shorten(failure.Note{Text: f.Found, Err: w.Quoted}))
 	w.line("  expected  %s", f.Expected)
 	w.line("  try       %s", f.Try)
+}
+
+// readiness writes whether a restore would work. A screen gets only what adds to the result of the drill.
+func (w drillWriter) readiness() {
+	r, t := w.Readiness, w.of
+	if r == nil {
+		return
+	}
+
+	// The checks of the data read the backup too, and so would repeat why the drill could not.
+	isUnread := w.Failure != nil && w.Failure.Step == fetchStep
+	failsElsewhere := slices.ContainsFunc(r.Parts, func(p readiness.Part) bool {
+		return p.Subject != readiness.Data && p.State == readiness.Failed
+	})
+	repeatsCause := isUnread && !failsElsewhere
+	if t.IsBriefScreen() && (repeatsCause || !r.HasRemarks()) {
+		return
+	}
+	r.Write(t.Prose(t.Out), t.CompleteAdvice, t.Shorten)
 }
 
 // summary writes the source, and what the steps have proven.
@@ -214,7 +235,10 @@ func (w drillWriter) objectives() {
 		}
 		if o.Name == "rto" && w.RTOBasis != "" {
 			w.line("    covers %s", w.RTOBasis)
-			w.line("    %s", w.LastRestore.Text())
+			hasLastRestore := w.LastRestore != nil && w.LastRestore.Run != ""
+			if hasLastRestore || !w.of.IsBriefScreen() {
+				w.line("    %s", w.LastRestore.Text())
+			}
 		}
 	}
 }
@@ -228,6 +252,8 @@ func (w drillWriter) files() {
 	if w.SignedBy != "" {
 		signed = "signed"
 	}
-	w.line("  report    %s/%s, %s", w.of.Cluster.Path, w.Report.Report, signed)
+	if !w.of.IsBriefScreen() {
+		w.line("  report    %s/%s, %s", w.of.Cluster.Path, w.Report.Report, signed)
+	}
 	w.line("  page      %s", w.of.Mention("drills show", w.ID, "--html", "FILE"))
 }

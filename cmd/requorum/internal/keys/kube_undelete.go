@@ -44,9 +44,9 @@ server of your kubeconfig, and waits until the workloads are ready. release/NAME
 Objects that exist stay as they are. --overwrite puts changed ones back: it shows the difference, saves
 their present version for 30 days, and prints the command that undoes it. Exit code 3 means that some
 objects are not back or not ready.`,
-		Example: `  requorum kube undelete etcd namespace/shop
-  requorum kube undelete etcd release/web -n shop
-  requorum kube undelete etcd configmap/conf -n shop --overwrite`,
+		Example: `  requorum kube undelete dcs namespace/shop
+  requorum kube undelete dcs release/web -n shop
+  requorum kube undelete dcs configmap/conf -n shop --overwrite`,
 	}
 	k.define(env, cmd, func(ctx context.Context) error { return k.undelete(ctx, f) }, "CLUSTER")
 	checkArgs := cmd.Args

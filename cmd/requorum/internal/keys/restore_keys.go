@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/keydiff"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/recovery/restorekeys"
 	"github.com/requorum/requorum/internal/store/trust"
@@ -45,8 +46,8 @@ it is. After an interruption, the same command continues. Keys with a lease stay
 Patroni's own keys except config. So does a key that may have changed between the last known state and the
 one of --at (exit code 3). The keys are saved first, for 30 days. The last line is the command that undoes
 the writes. Without --at, --overwrite and --exact, a missing KEY gets its last stored value.`,
-		Example: `  requorum restore-keys etcd /app/config
-  requorum restore-keys etcd /app/ --prefix --at "2h ago"
+		Example: `  requorum restore-keys dcs /app/config
+  requorum restore-keys dcs /app/ --prefix --at "2h ago"
   requorum restore-keys default /app/config --store /mnt/backups`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			flagsNameKeys := len(f.Prefixes)+len(f.keys) > 0 || f.undo != ""
@@ -207,12 +208,47 @@ func (r *keysRun) show(ctx context.Context, plan keysPlan, d writeDecision) erro
 		return err
 	}
 
+	if len(plan.steps) == 0 && !plan.request.Undo {
+		if err := r.noteUnknownKeys(ctx, plan.request.Point); err != nil {
+			return err
+		}
+	}
+
 	usesNewestBackup := r.flags.chooseSource().isDefault() && len(plan.request.Ranges) > 0
 	if usesNewestBackup {
 		correct := func(ref string) advice.Choice { return offerCorrection(r.flags, d, ref) }
 		offerBetterState(ctx, r.target, r.finder, r.repo, plan.request, correct)
 	}
 	return nil
+}
+
+// noteUnknownKeys warns of each singly named key that a state lacks, because its name may be mistyped, or a prefix.
+func (r *keysRun) noteUnknownKeys(ctx context.Context, point state.Point) error {
+	for _, key := range r.flags.keys {
+		first, err := r.findFirstKey(ctx, point, key)
+		switch {
+		case err != nil:
+			return err
+		case first == "":
+			r.target.PrintNote("warning: that state has no key %s", state.ShowKey(key))
+		case first != key:
+			r.target.PrintNote("warning: that state has no key %s; for the keys that begin with it, give --prefix",
+				state.ShowKey(key))
+		}
+	}
+	return nil
+}
+
+// findFirstKey returns the first key of a state that has a prefix, or "".
+func (r *keysRun) findFirstKey(ctx context.Context, point state.Point, prefix string) (string, error) {
+	keys, err := keydiff.Keys(ctx, r.finder, point, restorekeys.Ranges([]string{prefix}, nil)[0])
+	if err != nil {
+		return "", err
+	}
+	for k, err := range keys {
+		return k.Key, err
+	}
+	return "", nil
 }
 
 // carryOut saves and writes the keys if the decision is to write, and prints the result in any case.

@@ -23,7 +23,7 @@ func noteDefaultStates(t *wiring.Target, r restorekeys.Request) {
 	}
 
 	for _, m := range r.Missing {
-		t.PrintNote("%s: %s", state.ShowKey(m.Key), m.Last.Point)
+		t.PrintNote("last known value of %s: %s", state.ShowKey(m.Key), m.Last.Point)
 		if !m.Last.IsFinal {
 			t.PrintNote("warning: its deletion was not found, so the key can have had a later value")
 		}

@@ -45,7 +45,7 @@ alert, and the old one stays in use. Several replicas share the clusters if elec
 
 With --store, it backs up the one CLUSTER (by default "default") without a configuration, and captures its changes. It
 deletes nothing without --keep. Backups that are signed or come from a configuration file are refused.`,
-		Example: "  requorum serve --store /mnt/backups --schedule @hourly --keep hourly=48,daily=14",
+		Example: "  requorum serve --store /backups --schedule @hourly --keep hourly=48,daily=14",
 		Args:    cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runServe(cmd.Context(), env, f, strings.Join(args, ""))

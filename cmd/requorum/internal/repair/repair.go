@@ -59,8 +59,8 @@ Without a configuration, run it as root on the machine of a member.
 
 With --store and --identity-file, it first recovers the configuration from the newest backup. If all machines are
 new, it rebuilds the cluster on them, and starts the service. After a stop, repeat the same command. With
---endpoints, or if no backup has a configuration, it recovers nothing and sees no disks.`,
-		Example: "  requorum repair etcd\n  requorum repair --store s3://backups/etcd --identity-file requorum.key",
+--endpoints, or if no backup has a configuration, it skips this, and cannot read data dirs.`,
+		Example: "  requorum repair\n  requorum repair --store s3://backups/etcd --identity-file requorum.key",
 		Args:    cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r := &repairRun{repairFlags: f, program: run, plain: plain}

@@ -35,7 +35,7 @@ func NewRestoreFilesCommand(env *wiring.Env) *cobra.Command {
 each member, but only those that the configuration lists under files. It shows the paths and asks, keeps a copy of
 each file that it replaces, and restarts nothing. A new machine of a kubeadm control plane with its own etcd also
 gets a configuration for kubeadm init.`,
-		Example: "  requorum restore-files etcd\n  requorum restore-files etcd --at \"2d ago\" --plan",
+		Example: "  requorum restore-files dcs\n  requorum restore-files dcs --at \"2d ago\" --plan",
 		Args:    env.ExactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			t, err := env.Target(args[0])

@@ -52,7 +52,7 @@ func (c hostlessCall) showBegun(t *wiring.Target, result hostless.Result) error 
 		c.sayCommand(c.startOfCopy(result))
 	default:
 		c.say("\n%s Start etcd on it.", describeDataDir(result))
-		c.say("Then this proves the restore, and records it, so that the next backup raises no alarm:")
+		c.say("Then verify and record the restore, or the next backup raises an alarm:")
 		c.sayCommand(out.LastCommand)
 	}
 	return nil
@@ -143,7 +143,7 @@ func describeDataDir(r hostless.Result) string {
 	if owner == "root" { // nothing has shown the user of etcd
 		owner += " (if etcd runs as another user, change that with chown -R)"
 	}
-	return fmt.Sprintf("%s is restored: member %s, %s, owned by %s.", r.DataDir, r.Member,
+	return fmt.Sprintf("The data dir %s is restored: member %s, %s, owned by %s.", r.DataDir, r.Member,
 		summary.Keys(r.Plan.Prepared.Keys), owner)
 }
 

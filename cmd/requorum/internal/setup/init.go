@@ -50,11 +50,12 @@ It also asks whether a timer may check daily, as root, that a restore would work
 If you repeat it, it does only what is left, such as starting the service or adding the members: keys and settings
 stay. It changes nothing in etcd. The cluster is called etcd unless you give another name. A new name adds a cluster
 to the configuration, by default with the stores and keys of the first one.`,
-		Example: `  requorum init
-  requorum init etcd --store /mnt/backups --encrypt
-  requorum init etcd --store s3://backups --encrypt --share-secrets --daily-check
-  requorum init etcd --statefulset apisix/etcd --image registry.example/requorum:1
-  requorum init etcd --endpoints https://10.0.0.1:2379 --ca ca.pem --cert me.pem --key me-key.pem`,
+		Example: `  requorum init dcs
+  requorum init dcs --store /mnt/backups --encrypt
+  requorum init dcs --store s3://backups --encrypt --share-secrets --daily-check
+  requorum init dcs --statefulset db/etcd --image registry.example/requorum:1
+  requorum init dcs --endpoints https://10.0.0.1:2379 \
+    --ca ca.pem --cert me.pem --key me-key.pem`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runInit(cmd.Context(), env, strings.Join(args, ""), f)
@@ -239,8 +240,7 @@ func (f *initFlags) choosesEncryption() bool {
 // askForInit asks the questions that no flag answers.
 func askForInit(ctx context.Context, a *cli.App, f *initFlags) error {
 	if len(f.Stores) == 0 {
-		answer, err := a.Ask(ctx,
-			"Where to store backups? A directory, best on another machine's disk, or s3://BUCKET/PREFIX: ")
+		answer, err := a.Ask(ctx, "Where to store backups? Best on another machine.\nDirectory or s3://BUCKET/PREFIX: ")
 		if err != nil {
 			return err
 		}
@@ -252,7 +252,7 @@ func askForInit(ctx context.Context, a *cli.App, f *initFlags) error {
 	if f.choosesEncryption() {
 		return nil
 	}
-	answer, err := a.Ask(ctx, "Encrypt backups with a new key? They contain all that etcd stores, secrets too. [Y/n] ")
+	answer, err := a.Ask(ctx, "Encrypt backups with a new key? They contain etcd's secrets. [Y/n] ")
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func tryStores(ctx context.Context, urls []string) error {
 
 	var causes []string
 	for _, p := range configcheck.ProbeStores(ctx, cfg) {
-		causes = append(causes, strings.TrimSuffix(p.What+"; "+p.Advice, "; "))
+		causes = append(causes, strings.TrimSuffix(p.What+"\n  "+p.Advice, "\n  "))
 	}
 	switch {
 	case ctx.Err() != nil:

@@ -93,7 +93,7 @@ func (o otherClusters) describe() string {
 	var hints []string
 	for _, near := range o.nearby {
 		for _, cluster := range near.clusters {
-			hints = append(hints, cluster+" is in "+safetext.Command("--store", near.url))
+			hints = append(hints, "for cluster "+cluster+", give "+safetext.Command("--store", near.url))
 		}
 	}
 	return "there is no backup of any cluster in " + where + ": " + cmp.Or(strings.Join(hints, "; "), "check the URL")

@@ -39,7 +39,7 @@ func (t *Target) FinderIn(ctx context.Context, repo *repository.Repository) (*st
 	f.Create, f.Progress, f.Say = t.Spool().Create, BarsOnly{Reporter: t.Reporter}, t.PrintNote
 	f.Live = func(ctx context.Context) (*state.Source, error) {
 		if len(t.Cluster.Endpoints) == 0 {
-			return nil, errors.New("the running cluster is read only with endpoints from a configuration")
+			return nil, errors.New("reading the running cluster needs endpoints from a configuration")
 		}
 		return state.Running(ctx, t.Dial)
 	}

@@ -2,7 +2,9 @@ package wiring
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"sync"
 	"time"
@@ -156,6 +158,11 @@ type keyError struct {
 }
 
 func (e keyError) Unwrap() []error { return []error{e.error, e.cause} }
+
+// Is makes the error of a missing file a [cli.ErrNoKeyFile].
+func (e keyError) Is(target error) bool {
+	return target == cli.ErrNoKeyFile && errors.Is(e.cause, fs.ErrNotExist)
+}
 
 // Dial prepares clients of the endpoints. Nothing is sent yet.
 func (t *Target) Dial() (*cluster.Client, error) {
