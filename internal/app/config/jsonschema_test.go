@@ -62,7 +62,7 @@ func (w schemaWriter) describe(path string, t reflect.Type) *jsonSchema {
 			Pattern: `^[+-]?([0-9_]+|0[bBoOxX][0-9a-fA-F_]+)$` + orVariable}
 	case t.Kind() == reflect.Bool:
 		return &jsonSchema{Types: []string{"boolean", "string"},
-			Pattern: `^([01tTfF]|[tT]rue|TRUE|[fF]alse|FALSE)$` + orVariable}
+			Pattern: `^([01tTfF]|true|True|TRUE|false|False|FALSE)$` + orVariable}
 	case t.Kind() == reflect.Map:
 		return &jsonSchema{Types: []string{"object"}, KeyNames: &jsonSchema{Pattern: nameForm.String()},
 			OtherKeys: w.describe(path+".<name>", t.Elem())}
