@@ -8,6 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/internal/etcdtest/need"
@@ -65,8 +66,7 @@ func TestRepairOfMembersThatWaitToJoin(t *testing.T) {
 		m.Args = append(m.Args, "--initial-cluster-state=existing")
 		m.Start(t)
 		until(t, "etcd to create its database, after it has opened its ports", func() bool {
-			_, err := os.Stat(filepath.Join(m.DataDir, "member", "snap", "db"))
-			return err == nil
+			return dbfile.IsBlank(filepath.Join(m.DataDir, "member", "snap", "db"))
 		})
 		m.Pause(t)
 	}
@@ -74,6 +74,29 @@ func TestRepairOfMembersThatWaitToJoin(t *testing.T) {
 	first.Wipe(t)
 
 	s.run("repair", "--plan").Exits(t, command.ExitOK, "the quorum is lost", "dcs was not changed")
+}
+
+// If etcd returns while the question waits, the last advice is a new diagnosis, and not a restore over that cluster.
+func TestRepairAfterEtcdHasReturned(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.backup()
+	s.lose()
+
+	keyboard, terminal := command.OpenTerminal(t)
+	repair := command.Start(t, command.Options{Dir: s.dir, Env: s.env}, "sh", "-c", `exec "$@" <"$0"`, terminal,
+		s.program, "repair")
+	until(t, "the question", func() bool { return strings.Contains(repair.Stderr.String(), "Type dcs to continue") })
+	s.Members[0].Start(t)
+	s.WaitHealthy(t)
+	if _, err := keyboard.WriteString("dcs\n"); err != nil {
+		t.Fatal(err)
+	}
+
+	r := repair.Wait(t).Exits(t, command.ExitRefused, "has begun to serve meanwhile")
+	if !strings.HasSuffix(r.Stdout, "requorum repair\n") {
+		t.Errorf("the last line must repeat the repair: %s", r)
+	}
 }
 
 // A raft log is a copy of the data, also without its database.

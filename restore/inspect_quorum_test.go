@@ -97,12 +97,13 @@ func TestQuorum(t *testing.T) {
 // An etcd that is going to be started again is waited for, unless its host shows that this start cannot lead to a vote.
 func TestWaitForARestart(t *testing.T) {
 	written, joins := time.Now(), &Flags{InitialState: "existing"}
+	late := &fatal.End{Fault: fatal.Data, IsLate: true}
 	for name, test := range map[string]struct {
 		host      State
 		isAwaited bool
 	}{
 		"it has failed on its data":    {State{LastWrite: written, LastEnd: &fatal.End{Fault: fatal.Data}}, false},
-		"it has served before that":    {State{LastWrite: written, LastEnd: &fatal.End{Fault: fatal.Data, IsLate: true}}, true},
+		"it has served before that":    {State{LastWrite: written, LastEnd: late}, true},
 		"its port was taken":           {State{LastWrite: written, LastEnd: &fatal.End{Fault: fatal.Machine}}, true},
 		"its end is unknown":           {State{LastWrite: written, Flags: joins}, true},
 		"it must join without a log":   {State{Flags: joins}, false},

@@ -137,6 +137,7 @@ func (fl *fleet) describeMachine(ctx context.Context, o *observation, member Mem
 	if s.Version != "" && lessVersion(s.Version, disk.Log.Version) && len(o.healthy) > 0 {
 		m.Settings = append(m.Settings, "its program is etcd "+s.Version+", and its data needs "+minor(disk.Log.Version))
 	}
+	m.AwaitsRestart = s.AwaitsRestart()
 	m.ForcesNewCluster = findForceNewCluster(s)
 	m.Peers, m.Lacks = s.Peers, findMissingFile(s, disk)
 	addHostProblems(m, member, s, disk.State)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/restore"
 )
@@ -76,8 +77,12 @@ func TestAskWithoutRaftLog(t *testing.T) {
 		return *s.Answer
 	}
 
-	if err := os.RemoveAll(filepath.Join(m.DataDir, "member", "wal")); err != nil {
-		t.Fatal(err)
+	// The directories stay, because etcd ends as soon as it misses one.
+	files, _ := filepath.Glob(filepath.Join(m.DataDir, "member", "*", "*"))
+	for _, file := range files {
+		if err := os.Remove(file); err != nil {
+			t.Fatal(err)
+		}
 	}
 	if answer := ask(); answer.Quorum == restore.QuorumNo && !answer.Electing {
 		t.Errorf("with a deleted log: %+v", answer)
@@ -88,6 +93,13 @@ func TestAskWithoutRaftLog(t *testing.T) {
 	c.Members[0].Pause(t)
 	c.Members[1].Pause(t)
 	m.Start(t)
+	db := filepath.Join(m.DataDir, "member", "snap", "db")
+	for deadline := time.Now().Add(time.Minute); !dbfile.IsBlank(db); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("etcd has created no database")
+		}
+	}
+	m.Pause(t) // or it gives up after 20 s
 	if answer := ask(); answer.Quorum != restore.QuorumNo || answer.Electing {
 		t.Errorf("started without data: %+v", answer)
 	}

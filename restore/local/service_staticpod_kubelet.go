@@ -191,7 +191,8 @@ func (s staticPod) runs(p staticpod.Pod) (bool, error) {
 }
 
 // countExits returns how often etcd's container has ended, and its last log below logs. The kubelet counts for the
-// pod's whole life, so the result is 0 while etcd runs, and if that is unknown.
+// pod's whole life, so the result is 0 while etcd runs, and if that is unknown. The ends before a run that has served
+// do not count either.
 func (s staticPod) countExits(ctx context.Context, logs string) (exits int, log string) {
 	p, err := staticpod.Read(s.manifest)
 	if err != nil || p.Etcd() == nil {
@@ -203,6 +204,9 @@ func (s staticPod) countExits(ctx context.Context, logs string) (exits int, log 
 	}
 	if ports, err := procs.Listening(ctx, nil, s.member.PeerURL, s.member.ClientURL); len(ports) > 0 || err != nil {
 		return 0, "" // this user may not see the process
+	}
+	if readPodLog(log).WasEndedWhileServing() {
+		return 1, log
 	}
 	return exits, log
 }

@@ -416,6 +416,15 @@ func TestPodExits(t *testing.T) {
 	if exits, log := r.pod().countExits(t.Context(), logs); exits != 5 || log != dir+"/4.log" {
 		t.Errorf("%d exits by %s, want 5", exits, log)
 	}
+
+	const served = `2027-01-03T15:30:06Z stderr F {"level":"info","msg":"ready to serve client requests"}`
+	if err := os.WriteFile(dir+"/4.log", []byte(served), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if exits, _ := r.pod().countExits(t.Context(), logs); exits != 1 {
+		t.Errorf("an etcd that was killed while it served has %d exits, and so counts as crashing", exits)
+	}
+
 	r.useDatabase()
 	if exits, _ := r.pod().countExits(t.Context(), logs); exits != 0 {
 		t.Errorf("an etcd that runs has %d exits, and so counts as crashing", exits)

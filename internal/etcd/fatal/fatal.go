@@ -76,15 +76,26 @@ func Lines(output string) []string {
 	return lines[max(0, len(lines)-MaxLines):]
 }
 
-// End returns how the run has ended, or nil if nothing shows that it has failed.
-func (r Run) End() *End {
-	var lines []line
+// parseLastRun returns the lines of the last run. begin is their index in the output, or -1 if that is not found.
+func (r Run) parseLastRun() (lines []line, begin int, mayHaveServed bool) {
 	for _, text := range r.Output {
 		lines = append(lines, parseLine(text))
 	}
-	begin := lastIndex(lines, line.beginsRun)
+	begin = lastIndex(lines, line.beginsRun)
 	isCut := begin < 0 && len(lines) > MaxLines/2 // a journal has further lines between these
 	lines = lines[max(0, begin):]
+	return lines, begin, isCut || slices.ContainsFunc(lines, line.reportsReady)
+}
+
+// WasEndedWhileServing reports whether the run may have served, and has no last words, as after a kill.
+func (r Run) WasEndedWhileServing() bool {
+	lines, _, mayHaveServed := r.parseLastRun()
+	return mayHaveServed && findLastWords(lines) < 0
+}
+
+// End returns how the run has ended, or nil if nothing shows that it has failed.
+func (r Run) End() *End {
+	lines, begin, mayHaveServed := r.parseLastRun()
 
 	var end End
 	switch words := findLastWords(lines); {
@@ -103,7 +114,7 @@ func (r Run) End() *End {
 	default:
 		end.Line = r.Status
 	}
-	end.Line, end.IsLate = Printable(end.Line), isCut || slices.ContainsFunc(lines, line.reportsReady)
+	end.Line, end.IsLate = Printable(end.Line), mayHaveServed
 	return &end
 }
 

@@ -42,6 +42,8 @@ type Machine struct {
 	Start    string     // what a person does to start its etcd, or "" if that is unknown
 	WasAt    string     // the peer URL that its own data has for it, if the configured one leads elsewhere
 
+	AwaitsRestart bool // its etcd has no process now, and its service is going to start one
+
 	Peers *peers.View // nil unless its etcd runs, and does not serve
 	Lacks MemberFile  // what the data dir lacks although its etcd runs there, or ""
 }

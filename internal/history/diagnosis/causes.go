@@ -45,6 +45,7 @@ const (
 	Unknown      Kind = "unknown"
 
 	MissingWrites Kind = "missing_writes"
+	AwaitsRestart Kind = "awaits_restart"
 )
 
 // A Cause is one reason why a cluster is not healthy.

@@ -29,6 +29,26 @@ func (c *cluster) explainIsolation(voters ...voter) *Cause {
 	return nil
 }
 
+// findDelayedRestarts finds the members with whole data that were ended while they served, and whose service waits
+// before it starts them again. Like findHanging, it leaves the start to the next repair.
+func (c *cluster) findDelayedRestarts() *Cause {
+	names := c.votersWith(func(v voter) bool {
+		if v.Machine == nil || !v.Machine.AwaitsRestart {
+			return false
+		}
+		kind, _ := c.judgeData(v)
+		hasFailedToStart := v.Machine.LastEnd != nil && !v.Machine.LastEnd.IsLate
+		return kind == "" && !hasFailedToStart
+	})
+	if len(names) == 0 {
+		return nil
+	}
+
+	return &Cause{Kind: AwaitsRestart, Members: names,
+		What:      "etcd has ended on " + list(names) + ", and its service delays the restart; the data is whole",
+		Otherwise: c.byHand("wait, or end the delay there: stop etcd's unit, or for a static pod restart the kubelet")}
+}
+
 // findHanging leaves the start to the next repair, which knows whether the agents must be held.
 func (c *cluster) findHanging(running []voter) *Cause {
 	var names []string

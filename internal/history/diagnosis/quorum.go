@@ -356,7 +356,7 @@ func (c *cluster) describeLoss() Cause {
 			Remedy:    new(restore.onlyIf("their data is the cause")),
 			Otherwise: c.byHand("see the logs of etcd, and remove the cause")}
 	default:
-		isolation := c.explainIsolation(c.voters...)
+		isolation := cmp.Or(c.findDelayedRestarts(), c.explainIsolation(c.voters...))
 		if isolation != nil {
 			isolation.What = "no quorum was found: " + isolation.What
 			return *isolation

@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/recovery/rebuild"
@@ -148,6 +149,9 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 		if err := r.rebuild.finish(ctx, result); err != nil {
 			return r.finishEarly(err)
 		}
+	}
+	if cli.ExitCode(err, 0) == cli.ExitRefused && result.Quorum == decide.QuorumNo {
+		r.noteReturnedQuorum(ctx)
 	}
 	r.emptied = r.findEmptied(ctx)
 	return r.finish(result, err)

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,8 +9,10 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/history/missed"
@@ -155,6 +158,25 @@ func (r *repairRun) finish(result repair.Result, failed error) error {
 		return r.PrintResult(report, failed)
 	}
 	return failed
+}
+
+// noteReturnedQuorum leads back to the diagnosis if etcd serves again after a refused remedy. The refusal offers to
+// replace that cluster, which may have healed by itself.
+func (r *repairRun) noteReturnedQuorum(ctx context.Context) {
+	client, err := r.Dial()
+	if err != nil {
+		return
+	}
+	defer client.Close()
+
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // members without a quorum can be silent
+	defer cancel()
+	answers := client.Health(cluster.WithoutElectionWait(ctx))
+	serves := func(h cluster.MemberHealth) bool { return cluster.AnswerOf(h.Err) == cluster.AnswerQuorum }
+	if slices.ContainsFunc(answers, serves) {
+		r.say("%s has begun to serve meanwhile. Before any other command, see whether it still needs a repair:\n  %s",
+			r.Cluster.Name, r.Repeat(nil))
+	}
 }
 
 // finishEarly ends a rebuild without a last check: after its plan, at a task for a person, or at a failed step.
