@@ -82,6 +82,8 @@ func TestIncidents(t *testing.T) {
 		s := newSite(t).up("three.yaml", "etcd1")
 		service := s.startService(quorumAlert)
 		s.put("etcd1", "later")
+		// Such a container refuses connections or is silent, by turns. Only a refusal proves that it is down.
+		service.pager.AllowWorsening(quorumAlert.Problem)
 		s.sh("docker compose rm -sf etcd2 etcd3; docker volume rm app_data2 app_data3; docker compose up -d")
 		s.until("docker inspect -f '{{.RestartCount}}' app-etcd2-1 | grep -qv '^[0-4]$'")
 		if r := s.try("requorum check dcs").Exits(t, 2, "quorum is lost"); strings.Contains(r.Stdout, "--replace-healthy") {

@@ -20,6 +20,16 @@ type Pager struct {
 	mu       sync.Mutex
 	messages []notify.Message
 	open     map[string]bool // the problems that were sent, and have not recovered
+
+	mayWorsen string // see AllowWorsening; "" once that has happened
+}
+
+// AllowWorsening ignores one further message about an open problem. The service sends it when the problem gets worse,
+// as when an unknown quorum is proven to be lost.
+func (p *Pager) AllowWorsening(problem string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mayWorsen = problem
 }
 
 // Settings returns the lines of a configuration with which a service notifies a URL within seconds.
@@ -39,6 +49,13 @@ func (p *Pager) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if p.open == nil {
 		p.open = map[string]bool{}
 	}
+
+	hasOnlyThatProblem := len(m.Problems) == 1 && len(m.Recovered) == 0 && m.Problems[0].Name == p.mayWorsen
+	if hasOnlyThatProblem && p.open[p.mayWorsen] {
+		p.mayWorsen = ""
+		return
+	}
+
 	for _, e := range m.Problems {
 		p.open[e.Name] = true
 	}
