@@ -212,6 +212,8 @@ const newPodScript = `. /mnt/node.sh; export KUBECONFIG=/root/user/kubeconfig
 	until kubectl --request-timeout 2s get serviceaccount app && kubectl run timed --image $pause; do sleep 0.5; done >&2
 	kubectl wait --for condition=Ready --timeout 3m pod/timed >&2
 	date +%s%3N
+	kubectl events --for pod/timed >&2
+	systemctl show kubelet --property ActiveEnterTimestamp >&2; date >&2
 	kubectl delete pod timed --now >&2`
 
 func (l *life) timeNewPod(running layout) repairTimes {
@@ -222,7 +224,9 @@ func (l *life) timeNewPod(running layout) repairTimes {
 	l.follow(l.installation.repair)
 	found := repairTimes{untilEnd: time.Since(begun)}
 
-	ready := parseIDs(l.t, pod.Wait(l.t).Exits(l.t, command.ExitOK).Stdout)
+	r := pod.Wait(l.t).Exits(l.t, command.ExitOK)
+	l.t.Log(r.Stderr) // it shows what a late pod has waited for
+	ready := parseIDs(l.t, r.Stdout)
 	found[untilNewPod] = time.UnixMilli(ready[0]).Sub(begun)
 	running.prove()
 	return found
