@@ -155,15 +155,23 @@ func (o *observation) electionTimeout() (longest time.Duration) {
 	return longest
 }
 
-// hostDelay returns how long members have to answer from here before they are asked on their hosts, too. An etcd that
-// runs without a raft log is unlikely to answer.
+// hostDelay returns how long members have to answer from here before they are asked on their hosts, too. It is short if
+// every etcd that runs has only just created its database. The answer of any other one can lead to the last writes.
 func (o *observation) hostDelay() time.Duration {
+	const usual, short = 2 * time.Second, 100 * time.Millisecond
+	delay := usual
 	for _, s := range o.states {
-		if len(s.Running) > 0 && s.LastWrite.IsZero() {
-			return 100 * time.Millisecond
+		if len(s.Running) == 0 {
+			continue
 		}
+
+		hasNeverJoined := s.Exists && s.LastWrite.IsZero() && len(s.Listed) == 0
+		if !hasNeverJoined {
+			return usual
+		}
+		delay = short
 	}
-	return 2 * time.Second
+	return delay
 }
 
 // errAskedOnHost is the error of a member that did not answer from here before its host did.

@@ -35,3 +35,24 @@ func TestSilentHostsAndMembersAreAskedTogether(t *testing.T) {
 		}
 	})
 }
+
+// Over a slow link, a member that may have data must get its time to answer.
+func TestHostDelay(t *testing.T) {
+	runs := []Process{{PID: 1}}
+	joining := State{Running: runs, Exists: true}
+	for name, test := range map[string]struct {
+		other   State
+		isShort bool
+	}{
+		"stopped":               {State{}, true},
+		"joins too":             {joining, true},
+		"has its data":          {State{Running: runs, Exists: true, LastWrite: time.Now()}, false},
+		"its files are deleted": {State{Running: runs}, false},
+		"its log is deleted":    {State{Running: runs, Exists: true, Listed: []ListedMember{{}}}, false},
+	} {
+		o := &observation{states: map[string]State{"a": joining, "b": test.other}}
+		if delay := o.hostDelay(); (delay < time.Second) != test.isShort {
+			t.Errorf("the other member: %s: the delay is %s", name, delay)
+		}
+	}
+}
