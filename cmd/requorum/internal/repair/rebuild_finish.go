@@ -334,7 +334,8 @@ func (b *rebuildRun) conclude(report repaired) int {
 	isCritical := func(p check.Entry) bool { return p.Severity == problem.Critical }
 	isPartly := func(s repairStep) bool { return s.Code == cli.ExitPartly }
 	isMissing := func(v agents.Verdict) bool { return !v.OK }
-	areClientsBack := len(r.checked.Agents) > 0 && !slices.ContainsFunc(r.checked.Agents, isMissing)
+	areAllChecked := len(r.checked.Agents) > 0 && len(r.Cluster.Probes()) == 0 // only a restore runs the probes
+	areClientsBack := areAllChecked && !slices.ContainsFunc(r.checked.Agents, isMissing)
 	switch {
 	case b.restoreCode == cli.ExitAgents && areClientsBack:
 		r.say("%s is rebuilt, and its clients are back, but they may lack data.", r.Cluster.Name)
