@@ -451,6 +451,7 @@ func (b *rebuildRun) take(ctx context.Context, step rebuild.Step, plan rebuild.P
 	facts, gatherErr := b.gather(ctx)
 	isEnded := !slices.ContainsFunc(facts.Machines, func(m rebuild.Machine) bool { return m.HasOpenRun })
 	if gatherErr == nil && isEnded {
+		r.say("The rebuild continues now. The advice above is for afterwards.")
 		return nil
 	}
 	return err
