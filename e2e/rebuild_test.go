@@ -282,7 +282,7 @@ func TestRebuildWithAWrongPrefix(t *testing.T) {
 	m.env = append(m.env, "ETCDCTL_ENDPOINTS="+s.endpoints[0])
 	s.lose()
 	m.requorum("repair", "--store", "s3://"+s.bucket+"/etcd"+query, "--identity-file", "requorum.key").
-		Exits(t, command.ExitNothing, "for cluster dcs", "s3://"+s.bucket+query)
+		Exits(t, command.ExitNothing, "you mean the backups of dcs", "s3://"+s.bucket+query)
 	m.mustHaveOnlyTheKey()
 }
 
