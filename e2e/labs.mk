@@ -153,9 +153,10 @@ incidents: packages servers deb docker ## the 16 ordinary outages on systemd hos
 	  $(GO) test -v $(TESTFLAGS) -timeout 90m -run '^Test(Incidents|Year)$$/($(value RUN))' ./e2e/hosts
 	$(IN_DOCKER) $(GO) test -v $(TESTFLAGS) -timeout 30m -run '^TestIncidents$$/($(value RUN))' ./e2e/docker
 
-installations: packages servers docker kubernetes ## set-up, lost data dirs and lost machines on the layouts of installers (root, Debian, micromamba; RUN=regexp; PAIRS=5 times repairs beside the last release instead)
+installations: packages servers docker kubernetes ## set-up, lost data dirs and lost machines on the layouts of installers (root, Debian, micromamba; RUN=regexp; PAIRS=5 times repairs beside the last release and by hand instead; BESIDE=hand omits the release)
 	$(MAKE) --no-print-directory -s deb ARCHS=$(ARCH)
-	REQUORUM_LAB_RELEASE='$(VERSION)' REQUORUM_LAB_PAIRS='$(PAIRS)' $(IN_DOCKER) $(IN_KUBERNETES) \
+	REQUORUM_LAB_RELEASE='$(VERSION)' REQUORUM_LAB_PAIRS='$(PAIRS)' REQUORUM_LAB_BESIDE='$(BESIDE)' \
+	  $(IN_DOCKER) $(IN_KUBERNETES) \
 	  $(GO) test -v $(TESTFLAGS) -timeout $(if $(PAIRS),8h,55m) \
 	  -run '^Test$(if $(PAIRS),Pairs,Installations)$$/($(value RUN))' ./e2e/hosts
 

@@ -11,7 +11,7 @@ var autobase = patroniInstaller{
 	member: "h", namespace: "/service", scope: "postgres-cluster", checkOptions: "check-ssl verify none",
 	etcdctl: "etcdctl --cacert /etc/etcd/tls/ca.crt --cert /etc/etcd/tls/server.crt --key /etc/etcd/tls/server.key",
 	speed: &speedTrial{hasPatroni: true, cert: "/etc/tls/server.crt", key: "/etc/tls/server.key",
-		member: "h", user: "etcd", stop: "systemctl stop etcd", start: "systemctl start etcd"},
+		byHand: withSystemctl("h", "etcd", debianData)},
 
 	certificates: []string{"/etc/etcd/tls", "/etc/tls"},
 	setOwners: `useradd --system --create-home --home-dir /var/lib/etcd --shell /usr/sbin/nologin etcd

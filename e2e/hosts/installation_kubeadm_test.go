@@ -11,9 +11,7 @@ import (
 var kubernetesInstallations = []installation{
 	kubeadmOn("kubeadm on one node", 1, nil),
 	kubeadmOn("kubeadm on three nodes", 3, &speedTrial{
-		cert: "/etc/kubernetes/pki/etcd/peer.crt", key: "/etc/kubernetes/pki/etcd/peer.key", member: "h", user: "root",
-		stop:  "mkdir /root/away; mv /etc/kubernetes/manifests/* /root/away; while pidof -q etcd; do sleep 0.2; done",
-		start: "mv /root/away/* /etc/kubernetes/manifests; systemctl restart kubelet",
+		cert: "/etc/kubernetes/pki/etcd/peer.crt", key: "/etc/kubernetes/pki/etcd/peer.key", byHand: withStaticPods,
 	}),
 	interruptedKubeadm(),
 	kubespray,

@@ -20,7 +20,7 @@ var kubespray = installation{
 	setUp:     instructions{"setup/kubespray.md", kubernetesSetUp},
 	repair:    kubernetesRepair, repetitions: 2,
 	speed: &speedTrial{cert: kubesprayEtcdCerts + "/admin-h1.pem", key: kubesprayEtcdCerts + "/admin-h1-key.pem",
-		member: "etcd", user: "root", stop: "systemctl stop etcd", start: "systemctl start etcd"},
+		byHand: withSystemctl("etcd", "root", debianData)},
 }
 
 const (

@@ -30,10 +30,27 @@ type speedTrial struct {
 	hasPatroni bool
 	cert, key  string // of a client of etcd, on the first machine
 
-	// A restore by hand needs these.
+	byHand procedure
+}
+
+// A procedure is what a restore by hand must know of an installation.
+type procedure struct {
 	member      string // the name of a member without its number
 	user        string // of etcd
+	dataDir     string
 	stop, start string // scripts
+}
+
+func withSystemctl(member, user, dataDir string) procedure {
+	return procedure{member: member, user: user, dataDir: dataDir,
+		stop: "systemctl stop etcd", start: "systemctl start etcd"}
+}
+
+// withStaticPods stops the whole control plane, as the documentation of Kubernetes advises.
+var withStaticPods = procedure{
+	member: "h", user: "root", dataDir: debianData,
+	stop:  "mkdir -p /root/away; mv /etc/kubernetes/manifests/* /root/away; while pidof -q etcd; do sleep 0.2; done",
+	start: "mv /root/away/* /etc/kubernetes/manifests; systemctl restart kubelet",
 }
 
 // A stopwatch measures one life. Without a trial, it measures nothing.
@@ -108,7 +125,7 @@ func (w *stopwatch) timeByHand(running layout) {
 		what = "all data dirs lost: until etcd serves"
 		running.loseData()
 	}
-	w.addRow(what, w.compared, w.timeOutage(w.restoreByHand), quarterOfByHand)
+	w.addRow(what, w.compared, w.timeOutage(func() { w.restoreByHand(w.trial.byHand) }), quarterOfByHand)
 }
 
 const snapshotByHand = "/root/snapshot.db"
@@ -125,23 +142,23 @@ func (l *life) prepareByHand() {
 }
 
 // restoreByHand restores with etcd's own tools, on all hosts at once.
-func (w *stopwatch) restoreByHand() {
+func (l *life) restoreByHand(p procedure) {
 	var peers []string
-	for n, h := range w.all {
-		peers = append(peers, fmt.Sprintf("%s%d=https://%s:2380", w.trial.member, n+1, h.addr))
+	for n, h := range l.all {
+		peers = append(peers, fmt.Sprintf("%s%d=https://%s:2380", p.member, n+1, h.addr))
 	}
 	restore := fmt.Sprintf(`rm -rf %[1]s
 		/root/etcdutl snapshot restore %[2]s --data-dir %[1]s --initial-cluster %[3]s \
 			--name "${1%%=*}" --initial-advertise-peer-urls "${1#*=}"
-		chown -R %[4]s: %[1]s`, debianData, snapshotByHand, strings.Join(peers, ","), w.trial.user)
+		chown -R %[4]s: %[1]s`, p.dataDir, snapshotByHand, strings.Join(peers, ","), p.user)
 
-	for _, script := range []string{w.trial.stop, restore, w.trial.start} {
+	for _, script := range []string{p.stop, restore, p.start} {
 		var started []*command.Command
-		for n, h := range w.all {
-			started = append(started, command.Start(w.t, h.login(w.t), "bash", "-ec", script, "bash", peers[n]))
+		for n, h := range l.all {
+			started = append(started, command.Start(l.t, h.login(l.t), "bash", "-ec", script, "bash", peers[n]))
 		}
 		for _, c := range started {
-			c.Wait(w.t).Exits(w.t, command.ExitOK)
+			c.Wait(l.t).Exits(l.t, command.ExitOK)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package hosts
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
-// This file measures how long a repair of lost data dirs lets people and clients wait, beside the last release or a
+// This file measures how long a repair of lost data dirs lets people and clients wait, beside the last release and a
 // restore by hand. Times are printed, and never asserted.
 
 // A moment ends a wait that begins with the start of repair.
@@ -29,15 +30,14 @@ const (
 // repairTimes are the times of one repair.
 type repairTimes map[moment]time.Duration
 
-// A pairedTrial is an outage that two contenders end in turn, on the same machines.
+// A pairedTrial is an outage that the contenders end in turn, on the same machines.
 type pairedTrial struct {
 	name         string // without a comma, because it becomes a part of the options of a mount
 	installation installation
 	prepare      string // a script for the first machine; can be empty
 	moments      []moment
 	repair       func(*life, layout) repairTimes // loses the data, and repairs
-	// byHand does the same without requorum. It is nil if the last release is the baseline.
-	byHand func(*life, layout) repairTimes
+	byHand       func(*life, layout) repairTimes // does the same without requorum; nil if clients never wait
 }
 
 // pairedTrials has Pigsty for Patroni, because its etcd has the default timers.
@@ -45,11 +45,12 @@ func pairedTrials() []pairedTrial {
 	const withFailsafe = "patronictl edit-config --force --set loop_wait=10 --set failsafe_mode="
 	return []pairedTrial{
 		{name: "Patroni with failsafe off", installation: pigsty, prepare: withFailsafe + "false",
-			moments: []moment{untilQuestion, untilFirstRow, untilEnd}, repair: (*life).timePatroni},
+			moments: []moment{untilQuestion, untilFirstRow, untilEnd},
+			repair:  (*life).timePatroni, byHand: (*life).timePatroniByHand},
 		{name: "Patroni with failsafe on", installation: pigsty, prepare: withFailsafe + "true",
 			moments: []moment{untilQuestion, untilEnd}, repair: (*life).timePatroni},
 		{name: "kubeadm", installation: kubeadmOn("kubeadm", 1, nil),
-			moments: []moment{untilNewPod, untilEnd}, repair: (*life).timeNewPod},
+			moments: []moment{untilNewPod, untilEnd}, repair: (*life).timeNewPod, byHand: (*life).timeNewPodByHand},
 		{name: "Kubespray", installation: kubespray,
 			moments: []moment{untilServing}, repair: (*life).timeServing, byHand: (*life).timeServingByHand},
 	}
@@ -61,26 +62,47 @@ func TestPairs(t *testing.T) {
 		t.Fatal("PAIRS must be a number from 1")
 	}
 	built := release(need.Provided(t, "REQUORUM_LAB_RELEASE"))
+	isOnlyByHand := os.Getenv("REQUORUM_LAB_BESIDE") == "hand"
 
 	table := "| outage | until | baseline | its time | present | ratio | worst present | repairs |\n" +
 		strings.Repeat("| --- ", 8) + "|\n"
 	for _, trial := range pairedTrials() {
+		if isOnlyByHand && trial.byHand == nil {
+			continue
+		}
+
 		t.Run(trial.name, func(t *testing.T) {
 			l := &life{scene: &scene{t: t, site: newSite(t, 0)}, installation: trial.installation, built: built,
 				administrator: "ann"}
 			running := l.setUpForPairs(trial.prepare)
 
-			name, measure := command.FifthRelease, trial.alternateWithRelease
-			if trial.byHand != nil {
-				name, measure = "by hand", trial.compareWithHand
+			var present []repairTimes
+			if !isOnlyByHand {
+				var released []repairTimes
+				released, present = trial.alternateWithRelease(l, running, pairs)
+				table += trial.formatRows(command.FifthRelease, released, present)
 			}
-			baseline, present := measure(l, running, pairs)
-			for _, m := range trial.moments {
-				table += fmt.Sprintf("| %s | %s | %s | %s |\n", trial.name, m, name, comparePairs(baseline, present, m))
+
+			// This comes last, because it begins a history which the store does not know.
+			if trial.byHand != nil {
+				for len(present) < pairs {
+					present = append(present, trial.timeProgram(l, running, presentProgram))
+				}
+				table += trial.formatRows("by hand", trial.repeatByHand(l, running, pairs), present)
 			}
 		})
 	}
 	t.Log("\nMedians, from the start of repair:\n\n" + table)
+}
+
+// formatRows returns a row for each moment that the baseline has.
+func (p pairedTrial) formatRows(name string, baseline, present []repairTimes) (rows string) {
+	for _, m := range p.moments {
+		if _, isMeasured := baseline[0][m]; isMeasured {
+			rows += fmt.Sprintf("| %s | %s | %s | %s |\n", p.name, m, name, comparePairs(baseline, present, m))
+		}
+	}
+	return rows
 }
 
 // The two programs on the first machine.
@@ -98,18 +120,13 @@ func (p pairedTrial) alternateWithRelease(l *life, running layout, pairs int) (r
 	return measured[releasedProgram], measured[presentProgram]
 }
 
-// compareWithHand restores by hand last, because that begins a history which the store does not know.
-func (p pairedTrial) compareWithHand(l *life, running layout, pairs int) (byHand, present []repairTimes) {
-	for range pairs {
-		present = append(present, p.timeProgram(l, running, presentProgram))
-	}
-
+func (p pairedTrial) repeatByHand(l *life, running layout, pairs int) (byHand []repairTimes) {
 	l.prepareByHand()
 	for range pairs {
 		byHand = append(byHand, p.byHand(l, running))
 	}
 	l.t.Log("by hand", byHand)
-	return byHand, present
+	return byHand
 }
 
 // timeProgram installs a program, sends it to the other machines as an upgrade does, and times its repair.
@@ -201,10 +218,27 @@ func (l *life) timePatroni(running layout) repairTimes {
 	l.t.Log(r.Exits(l.t, command.ExitOK))
 
 	running.prove()
-	rows := running.(*patroniLayout).db.ledger(l.t)
-	first := slices.IndexFunc(rows, func(sent int64) bool { return sent >= begun.UnixMilli() }) // prove has added some
-	found[untilFirstRow] = time.UnixMilli(rows[first]).Sub(begun)
+	found[untilFirstRow] = l.awaitFirstRow(running.(*patroniLayout), begun)
 	return found
+}
+
+// timePatroniByHand accepts any primary, and counts no rows. The lab danger shows what this procedure can lose.
+func (l *life) timePatroniByHand(running layout) repairTimes {
+	p := running.(*patroniLayout)
+	p.wipeEtcd()
+	time.Sleep(pagingTime)
+
+	begun := time.Now()
+	l.restoreByHand(withSystemctl(p.member, "etcd", p.etcdData))
+	return repairTimes{untilFirstRow: l.awaitFirstRow(p, begun)}
+}
+
+// awaitFirstRow returns how long after begun the client has sent the first row that was acknowledged.
+func (l *life) awaitFirstRow(p *patroniLayout, begun time.Time) time.Duration {
+	p.db.awaitRows(l.t, 5)
+	rows := p.db.ledger(l.t)
+	first := slices.IndexFunc(rows, func(sent int64) bool { return sent >= begun.UnixMilli() })
+	return time.UnixMilli(rows[first]).Sub(begun)
 }
 
 // newPodScript creates a pod as soon as the restored objects can be read, and prints the time at which it is ready.
@@ -217,19 +251,29 @@ const newPodScript = `. /mnt/node.sh; export KUBECONFIG=/root/user/kubeconfig
 	kubectl delete pod timed --now >&2`
 
 func (l *life) timeNewPod(running layout) repairTimes {
+	pod, end := l.timePodAfter(running, func() { l.follow(l.installation.repair) })
+	running.prove()
+	return repairTimes{untilNewPod: pod, untilEnd: end}
+}
+
+func (l *life) timeNewPodByHand(running layout) repairTimes {
+	pod, _ := l.timePodAfter(running, func() { l.restoreByHand(withStaticPods) })
+	return repairTimes{untilNewPod: pod}
+}
+
+// timePodAfter loses the data, and returns the times from the start of restore until a new pod and until its end.
+func (l *life) timePodAfter(running layout, restore func()) (pod, end time.Duration) {
 	running.loseData()
-	pod := command.Start(l.t, l.all[0].login(l.t), "bash", "-ec", newPodScript)
+	creating := command.Start(l.t, l.all[0].login(l.t), "bash", "-ec", newPodScript)
 
 	begun := time.Now()
-	l.follow(l.installation.repair)
-	found := repairTimes{untilEnd: time.Since(begun)}
+	restore()
+	end = time.Since(begun)
 
-	r := pod.Wait(l.t).Exits(l.t, command.ExitOK)
+	r := creating.Wait(l.t).Exits(l.t, command.ExitOK)
 	l.t.Log(r.Stderr) // it shows what a late pod has waited for
 	ready := parseIDs(l.t, r.Stdout)
-	found[untilNewPod] = time.UnixMilli(ready[0]).Sub(begun)
-	running.prove()
-	return found
+	return time.UnixMilli(ready[0]).Sub(begun), end
 }
 
 func (l *life) timeServing(running layout) repairTimes {
@@ -243,5 +287,5 @@ func (l *life) timeServing(running layout) repairTimes {
 func (l *life) timeServingByHand(running layout) repairTimes {
 	watch := &stopwatch{life: l, trial: l.installation.speed}
 	running.loseData()
-	return repairTimes{untilServing: watch.timeOutage(watch.restoreByHand)}
+	return repairTimes{untilServing: watch.timeOutage(func() { l.restoreByHand(watch.trial.byHand) })}
 }
