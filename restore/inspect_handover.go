@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/store/cache"
 )
 
 // This file lets the plan of a restore use what a diagnosis has just found, so that a repair inspects the hosts, reads
-// their raft logs and waits for an election once. The stores are listed again, because the service stores its queue
-// when etcd fails. The checks after the plan never use a handover.
+// their raft logs, waits for an election and lists the backups once. The checks after the plan never use a handover.
 
-// handoverLife is how long the answers of the hosts count as present.
+// handoverLife is how long the answers of the hosts and the stores count as present.
 const handoverLife = 10 * time.Second
 
 // A handover is what the hosts of a cluster without a quorum have answered a diagnosis.
@@ -22,6 +22,7 @@ type handover struct {
 	members []Member
 	seen    *observation // as probeMembers has returned it, and with its logs
 	at      time.Time
+	begun   time.Time // of the gathering; zero if the answers of the stores were not kept
 }
 
 type handoverKey struct{}
@@ -52,15 +53,23 @@ func (fl *fleet) handOver(ctx context.Context, o *observation, logs []lineage.Di
 
 	seen := &observation{states: maps.Clone(o.states), errs: map[string]error{}, statuses: o.statuses,
 		hidden: map[string][]string{}, pids: o.pids, logs: orEmpty(slices.Clone(logs))}
-	swapHandover(ctx, &handover{members: fl.targetMembers(), seen: seen, at: time.Now()})
+	swapHandover(ctx, &handover{members: fl.targetMembers(), seen: seen, at: time.Now(), begun: cache.GatheredSince(ctx)})
 }
 
 // takeHandover sets handed if a diagnosis has just asked the same members. A handover is taken once.
 func (fl *fleet) takeHandover(ctx context.Context) {
 	h := swapHandover(ctx, nil)
 	if h != nil && time.Since(h.at) < handoverLife && slices.Equal(h.members, fl.targetMembers()) {
-		fl.handed = h.seen
+		fl.handed = h
 	}
+}
+
+// gatherOnce returns the context of a plan. The answers of the stores count from now on, or from a recent diagnosis.
+func (fl *fleet) gatherOnce(ctx context.Context) context.Context {
+	if h := fl.handed; h != nil && time.Since(h.begun) < handoverLife {
+		return cache.GatherOnce(ctx, h.begun)
+	}
+	return cache.GatherOnce(ctx, time.Now())
 }
 
 func (fl *fleet) targetMembers() (members []Member) {

@@ -23,7 +23,7 @@ type fleet struct {
 	// leaderlessAt is when inspectFirst saw a member without a leader. It is zero once probeMembers has used it.
 	leaderlessAt time.Time
 	// handed is the result of takeHandover. It is nil once probeMembers has returned it.
-	handed *observation
+	handed *handover
 }
 
 // An observation is what the hosts and the running members report before anything is changed.
@@ -63,9 +63,9 @@ const (
 // probeMembers inspects every host and asks every configured member. A member that runs but does not answer from here
 // is asked on its own host.
 func (fl *fleet) probeMembers(ctx context.Context, run string, deep bool) (*observation, error) {
-	if o := fl.handed; o != nil {
+	if h := fl.handed; h != nil {
 		fl.handed = nil
-		return o, nil
+		return h.seen, nil
 	}
 
 	o := &observation{pids: map[string][]int{}}
@@ -118,7 +118,7 @@ func (fl *fleet) noteLeaderless(ctx context.Context) {
 	ctx, asked := cluster.WithoutElectionWait(ctx), time.Now()
 	var reading sync.WaitGroup
 	var noneServes bool // a member names a lost leader for up to two election timeouts
-	reading.Go(func() { noneServes = len(servingEndpoints(c.Health(ctx))) == 0 && ctx.Err() == nil })
+	reading.Go(func() { noneServes = len(cluster.ServingEndpoints(c.Health(ctx))) == 0 && ctx.Err() == nil })
 	statuses, _ := c.Status(ctx)
 	reading.Wait()
 	hasLostLeader := func(s cluster.MemberStatus) bool { return lacksLeader(s) || s.Err == nil && noneServes }
@@ -266,7 +266,7 @@ func (fl *fleet) findServing(ctx context.Context, statuses []cluster.MemberStatu
 		return nil, fmt.Errorf("connect to cluster %s: %w", fl.Cluster, err)
 	}
 	defer func() { _ = c.Close() }() // only reads
-	return servingEndpoints(c.Health(ctx)), context.Cause(ctx)
+	return cluster.ServingEndpoints(c.Health(ctx)), context.Cause(ctx)
 }
 
 // askHosts asks members on their own hosts, and returns the answers by name. Hosts that do not answer are missing.
@@ -324,16 +324,6 @@ func printableEnd(end *fatal.End) *fatal.End {
 		end.Line = fatal.Printable(end.Line)
 	}
 	return end
-}
-
-// servingEndpoints returns the endpoints that answer as only a member with a quorum does.
-func servingEndpoints(health []cluster.MemberHealth) (endpoints []string) {
-	for _, h := range health {
-		if cluster.AnswerOf(h.Err) == cluster.AnswerQuorum {
-			endpoints = append(endpoints, h.Endpoint)
-		}
-	}
-	return endpoints
 }
 
 // answered reports whether a member answered from here, with or without a leader.

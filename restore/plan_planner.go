@@ -78,7 +78,7 @@ func (pl *planner) planOn(ctx context.Context, plan *Plan, choose chooser) (*pre
 	if err := pl.checkAskable(*plan); err != nil {
 		return nil, err
 	}
-	ctx = cluster.WithSharedLogins(ctx)
+	ctx = pl.fleet.gatherOnce(cluster.WithSharedLogins(ctx))
 	begun := pl.Now()
 	defer pl.spool.closeProbe()
 	g, err := pl.gatherer.gather(ctx)

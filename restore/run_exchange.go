@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcd/turns"
 	"github.com/requorum/requorum/storage/catalog"
@@ -115,6 +116,8 @@ func (x *execution) membersToStop() []Placed {
 // stopAll stops all members, also after an error. Those that may be killed are stopped at the same time. The others
 // follow one after another, because a leader tries for 7 s to transfer its leadership to a follower that stops as well.
 func (x *execution) stopAll(ctx context.Context, members []Placed) error {
+	defer cluster.ForgetLogins(ctx)
+
 	mayKill := func(m Placed) bool { return x.runs(m) && x.plan.survivesKill && m.ServiceProperties().CanKill }
 	needsFullStop := func(m Placed) bool { return x.runs(m) && !mayKill(m) }
 	together := slices.DeleteFunc(slices.Clone(members), needsFullStop)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/text/advice"
 )
 
@@ -24,6 +25,7 @@ const recordWait = 30 * time.Second
 // executeHostless takes the steps of [hostlessRun], and returns the report.
 func (x *execution) executeHostless(ctx context.Context) (Report, error) {
 	ctx = waitInFull(ctx)
+	cluster.ForgetLogins(ctx) // a person starts the members on the new data
 	if n := x.narrator(); n != nil {
 		n.Begin(x.plan.shown(), x.resumed)
 	}

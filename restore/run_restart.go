@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/sys/clock"
@@ -228,7 +229,7 @@ func (x restarter) watchJoin(ctx context.Context, serving []string, joining []Pl
 	for begun, seen := time.Now(), time.Now(); ; {
 		wereStarted := started()
 		asking, cancel := context.WithTimeout(ctx, electionTime/2)
-		healthy := servingEndpoints(c.Health(asking))
+		healthy := cluster.ServingEndpoints(c.Health(asking))
 		cancel()
 		others := slices.DeleteFunc(slices.Clone(serving), func(url string) bool { return !slices.Contains(healthy, url) })
 		late := slices.DeleteFunc(slices.Clone(joining), func(m Placed) bool { return slices.Contains(healthy, m.ClientURL) })

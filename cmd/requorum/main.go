@@ -19,6 +19,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/app/access"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/sys/notice"
 	"github.com/requorum/requorum/internal/text/advice"
 )
@@ -56,6 +57,7 @@ func run(ctx context.Context, args []string, std cli.Streams, repairing *wiring.
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
 	ctx = notice.With(ctx, env.ShowNotice)
+	ctx = cluster.WithSharedLogins(ctx)
 	cmd, err := root.ExecuteContextC(advice.WithCall(ctx, a.Complete))
 	env.DisconnectHosts()
 	return a.Finish(ctx, cmd, err)

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/store/azure"
+	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/internal/store/silent"
 	"github.com/requorum/requorum/internal/sys/notice"
 	"github.com/requorum/requorum/internal/sys/silence"
@@ -64,14 +65,14 @@ func (s *Store) Open(ctx context.Context) (storage.Store, error) {
 }
 
 // OpenRetrying is like Open, but the requests of the store are repeated after errors that may pass. If ctx has a
-// memory of package silence, an unreachable store is waited for only once.
+// memory of package silence, an unreachable store is waited for only once, and the store can share its answers.
 func (s *Store) OpenRetrying(ctx context.Context) (storage.Store, error) {
 	opened, err := s.Open(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if memory := silence.In(ctx); memory != nil {
-		return silent.WaitOnce(opened, memory, s.Name), nil
+		return cache.SharedStore(ctx, silent.WaitOnce(opened, memory, s.Name), s.Name+" "+s.place()), nil
 	}
 	return storage.Retry(opened, storage.RetryOptions{}), nil
 }

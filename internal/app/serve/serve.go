@@ -21,6 +21,7 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
@@ -66,6 +67,8 @@ type server struct {
 // Run serves until ctx ends, and then waits for the current runs and for their notifications. It returns an error only
 // if it cannot start.
 func Run(ctx context.Context, o Options) error {
+	ctx = cluster.WithoutSharedLogins(ctx) // the service outlasts restores
+
 	cfg, err := o.Load()
 	if err != nil {
 		return err

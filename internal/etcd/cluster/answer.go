@@ -30,3 +30,13 @@ func AnswerOf(err error) Answer {
 	}
 	return AnswerUnknown
 }
+
+// ServingEndpoints returns the endpoints that answer as only a member with a quorum does.
+func ServingEndpoints(health []MemberHealth) (endpoints []string) {
+	for _, h := range health {
+		if AnswerOf(h.Err) == AnswerQuorum {
+			endpoints = append(endpoints, h.Endpoint)
+		}
+	}
+	return endpoints
+}

@@ -225,8 +225,8 @@ func (c *Client) call(
 	err := c.authenticate(ctx, e)
 	if err == nil {
 		if err = f(ctx); err != nil && isTokenRejected(err) && c.options.Username != "" {
-			e.token.set("")
-			if err = c.logIn(ctx, e); err == nil {
+			c.forgetLogin(ctx, e)
+			if err = c.authenticate(ctx, e); err == nil {
 				err = f(ctx)
 			}
 		}
@@ -234,7 +234,10 @@ func (c *Client) call(
 	if err == nil {
 		return nil
 	}
-	return c.explain(callerCtx, e, op, limit, err)
+
+	err = c.explain(callerCtx, e, op, limit, err)
+	c.forgetUnanswered(ctx, e, err)
+	return err
 }
 
 // callAny runs the request f on one endpoint after the other until one responds, beginning with the endpoint that
@@ -269,7 +272,7 @@ func (c *Client) authenticate(ctx context.Context, e *endpoint) error {
 	if c.options.Username == "" || e.token.isSet() {
 		return nil
 	}
-	if shared, isShared := ctx.Value(loginsKey{}).(*logins); isShared {
+	if shared := loginsIn(ctx); shared != nil {
 		return shared.authenticate(ctx, c, e)
 	}
 	return c.logIn(ctx, e)

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -12,7 +13,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcdtest"
@@ -23,6 +26,7 @@ type countingMember struct {
 	pb.UnimplementedAuthServer
 	pb.UnimplementedKVServer
 	logins atomic.Int64
+	isGone atomic.Bool
 }
 
 func (m *countingMember) Authenticate(_ context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
@@ -33,6 +37,9 @@ func (m *countingMember) Authenticate(_ context.Context, r *pb.AuthenticateReque
 }
 
 func (m *countingMember) Range(ctx context.Context, _ *pb.RangeRequest) (*pb.RangeResponse, error) {
+	if m.isGone.Load() {
+		return nil, status.Error(codes.Unavailable, "error reading from server: EOF")
+	}
 	if !slices.Contains(metadata.ValueFromIncomingContext(ctx, "token"), fmt.Sprint(m.logins.Load())) {
 		return nil, rpctypes.ErrGRPCInvalidAuthToken
 	}
@@ -79,4 +86,27 @@ func TestSharedLogins(t *testing.T) {
 	if err := read("secret"); err != nil {
 		t.Errorf("after the member has forgotten the token: %v", err)
 	}
+
+	expectLogins := func(when string, want int64) {
+		t.Helper()
+		before := member.logins.Load()
+		if err := read("secret"); err != nil || member.logins.Load()-before != want {
+			t.Errorf("%s: %d logins, want %d; %v", when, member.logins.Load()-before, want, err)
+		}
+	}
+	ctx = cluster.WithSharedLogins(ctx)
+	expectLogins("in a further step", 0)
+
+	cluster.ForgetLogins(ctx)
+	expectLogins("after a stop", 1)
+
+	member.isGone.Store(true)
+	if err := read("secret"); !errors.Is(err, cluster.ErrUnreachable) {
+		t.Errorf("a member that is gone: %v", err)
+	}
+	member.isGone.Store(false)
+	expectLogins("after a request without an answer", 1)
+
+	ctx = cluster.WithoutSharedLogins(ctx)
+	expectLogins("in the service", 1)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/k8s/distribution"
 	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/repository"
@@ -80,7 +81,7 @@ func (t Target) previewAgents(c *Result) {
 // Run checks members, backups and agents. It watches the agents for at most wait; 0 leaves them out. The only error is
 // that of ctx.
 func Run(ctx context.Context, t Target, wait time.Duration) (*Result, error) {
-	ctx = cluster.WithSharedLogins(ctx)
+	ctx = cache.GatherOnce(cluster.WithSharedLogins(ctx), time.Now())
 	c := &Result{Cluster: t.Name, Serving: health.ServingUnknown, Members: []Member{}, Agents: []agents.Verdict{},
 		Problems: []Entry{}}
 	c.Facts.Cluster = t.Name

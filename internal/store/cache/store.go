@@ -29,17 +29,42 @@ var (
 
 // Store returns s with a cache. Optional interfaces of s still work.
 func Store(s storage.Store) storage.Store {
-	return &store{Store: s, Sweeper: storage.AsSweeper(s), entries: map[string]*entry{}}
+	return &store{Store: s, Sweeper: storage.AsSweeper(s), answers: newAnswers()}
+}
+
+type sharedKey struct{}
+
+// WithShared returns a context for [SharedStore].
+func WithShared(ctx context.Context) context.Context {
+	return context.WithValue(ctx, sharedKey{}, new(sync.Map))
+}
+
+// SharedStore is [Store] for a command, which opens a store several times. All stores of one name have the same cache.
+// It returns s itself unless ctx comes from [WithShared].
+func SharedStore(ctx context.Context, s storage.Store, name string) storage.Store {
+	byName, ok := ctx.Value(sharedKey{}).(*sync.Map)
+	if !ok {
+		return s
+	}
+
+	shared, _ := byName.LoadOrStore(name, newAnswers())
+	return &store{Store: s, Sweeper: storage.AsSweeper(s), answers: shared.(*answers)}
 }
 
 type store struct {
 	storage.Store
 	storage.Sweeper
+	*answers
+}
 
+// answers is the cache of one store.
+type answers struct {
 	mu      sync.Mutex
 	entries map[string]*entry // by key or folder
 	size    int
 }
+
+func newAnswers() *answers { return &answers{entries: map[string]*entry{}} }
 
 // An entry is the answer to a request, or stands for a request that is under way.
 type entry struct {
@@ -52,6 +77,7 @@ type entry struct {
 	modified   time.Time // of the object, in the last listing
 	listed     []storage.Object
 	after      string // of the listing
+	hasHistory bool   // see [objectlock.WithHistory]
 }
 
 // drop removes an entry. The caller holds mu.
@@ -76,11 +102,11 @@ func (s *store) set(name string, e *entry) {
 	s.size += e.size
 }
 
-// lookup returns the answer to a request that began at since or later.
+// lookup returns the answer to a request that began at since or later. The zero time finds nothing.
 func (s *store) lookup(name string, since time.Time) (entry, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if e := s.entries[name]; e != nil && e.isAnswered && !e.asked.Before(since) {
+	if e := s.entries[name]; e != nil && e.isAnswered && !since.IsZero() && !e.asked.Before(since) {
 		return *e, true
 	}
 	return entry{}, false
@@ -143,7 +169,7 @@ func (s *store) Get(ctx context.Context, key string, offset int64) (io.ReadClose
 	if offset != 0 || objectlock.Requested(ctx).Version != "" || !keptObject.MatchString(key) {
 		return s.Store.Get(ctx, key, offset)
 	}
-	if e, ok := s.lookup(key, time.Now().Add(-MaxAge)); ok && IsAllowed(ctx) {
+	if e, ok := s.lookup(key, permissionOf(ctx).objectsSince()); ok {
 		if e.archived != nil {
 			return nil, e.archived
 		}
@@ -179,9 +205,9 @@ func (r *recorder) Read(p []byte) (int, error) {
 
 func (s *store) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
-		since := permissionOf(ctx).listedSince
-		e, ok := s.lookup(prefix, since)
-		if !ok || since.IsZero() || e.after > after || !strings.HasSuffix(prefix, "/") {
+		e, ok := s.lookup(prefix, permissionOf(ctx).listingsSince(prefix))
+		coversRequest := ok && e.after <= after && e.hasHistory == objectlock.Requested(ctx).History
+		if !coversRequest || !strings.HasSuffix(prefix, "/") {
 			s.listAnew(ctx, prefix, after, yield)
 			return
 		}
@@ -198,7 +224,7 @@ func (s *store) listAnew(ctx context.Context, prefix, after string, yield func(s
 	if keptFolder.MatchString(prefix) {
 		keep = s.begin(prefix)
 	}
-	answer := entry{after: after}
+	answer := entry{after: after, hasHistory: objectlock.Requested(ctx).History}
 	for o, err := range s.Store.List(ctx, prefix, after) {
 		if s.noteListed(o); !yield(o, err) || err != nil {
 			return

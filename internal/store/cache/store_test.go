@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/requorum/requorum/internal/store/objectlock"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/memory"
 	"github.com/requorum/requorum/storage/storagetest"
@@ -87,5 +88,36 @@ func TestListings(t *testing.T) {
 		expect(shared, "dcs/runs/", 2)
 		put(t, direct, "dcs/runs/c", "")
 		expect(AllowListings(t.Context(), time.Now()), "dcs/runs/", 3)
+	})
+}
+
+func TestGatherOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		direct, command := memory.New(nil), WithShared(t.Context())
+		gathering := GatherOnce(command, time.Now())
+		expect := func(ctx context.Context, name, folder string, want int) {
+			t.Helper()
+			got := 0
+			for _, err := range SharedStore(command, direct, name).List(ctx, folder, "") {
+				if err != nil {
+					t.Fatal(err)
+				}
+				got++
+			}
+			if got != want {
+				t.Errorf("store %s lists %d objects in %s, want %d", name, got, folder, want)
+			}
+		}
+		for _, folder := range []string{"dcs/lines/", "dcs/runs/", "dcs/snapshots/", "dcs/changes/"} {
+			expect(gathering, "main", folder, 0)
+			put(t, direct, folder+"new", "a")
+		}
+
+		expect(gathering, "main", "dcs/snapshots/", 0)
+		expect(gathering, "other", "dcs/snapshots/", 1)
+		expect(gathering, "main", "dcs/changes/", 1)
+		expect(objectlock.WithHistory(gathering), "main", "dcs/lines/", 1)
+		expect(GatherOnce(command, time.Now()), "main", "dcs/runs/", 1)
+		expect(command, "main", "dcs/snapshots/", 1)
 	})
 }

@@ -172,8 +172,7 @@ func (r *repairRun) noteReturnedQuorum(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // members without a quorum can be silent
 	defer cancel()
 	answers := client.Health(cluster.WithoutElectionWait(ctx))
-	serves := func(h cluster.MemberHealth) bool { return cluster.AnswerOf(h.Err) == cluster.AnswerQuorum }
-	if slices.ContainsFunc(answers, serves) {
+	if len(cluster.ServingEndpoints(answers)) > 0 {
 		r.say("%s has begun to serve meanwhile. Before any other command, see whether it still needs a repair:\n  %s",
 			r.Cluster.Name, r.Repeat(nil))
 	}

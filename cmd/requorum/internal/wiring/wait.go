@@ -5,16 +5,18 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/internal/sys/silence"
 )
 
-// WaitOnce returns a context in which a silent store or agent is waited for only once. The caller must call end.
+// WaitOnce returns a context in which a silent store or agent is waited for only once, and the stores share their
+// answers where [cache.GatherOnce] allows that. The caller must call end.
 func WaitOnce(ctx context.Context) (_ context.Context, end func()) {
 	if silence.In(ctx) != nil { // that of a repair
 		return ctx, func() {}
 	}
 	memory := new(silence.Memory)
-	return silence.With(ctx, memory), memory.Close
+	return silence.With(cache.WithShared(ctx), memory), memory.Close
 }
 
 // AskAhead begins to wait for all machines, agents and stores at the same time, in a context of [WaitOnce].

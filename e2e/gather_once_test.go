@@ -1,0 +1,75 @@
+package e2e
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"path"
+	"sync"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// countListings puts a proxy before the bucket. take returns the listings of each folder since its last call.
+func (s *site) countListings() (take func() map[string]int) {
+	server, err := url.Parse(s.s3.Endpoint)
+	proofMust(s.t, err)
+	forward := httputil.NewSingleHostReverseProxy(server)
+
+	var mu sync.Mutex
+	counts := map[string]int{}
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if query := r.URL.Query(); query.Has("prefix") {
+			mu.Lock()
+			counts[path.Base(query.Get("prefix"))]++
+			mu.Unlock()
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	s.t.Cleanup(proxy.Close)
+	s.replace(s.s3.Endpoint, proxy.URL)
+
+	return func() (taken map[string]int) {
+		mu.Lock()
+		defer mu.Unlock()
+		taken, counts = counts, map[string]int{}
+		return taken
+	}
+}
+
+// The check, the diagnosis and the plan of a repair share their listings, and all steps of a command their login.
+func TestGatherOnce(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, s3: true})
+	s.put(1, 3)
+	s.EnableAuth(t, "secret")
+	s.cluster = "    username: root\n    password_file: " + s.file("password", "secret\n")
+	s.configure()
+	takeListings := s.countListings()
+
+	for _, args := range [][]string{{"backup", "dcs"}, {"config", "check"}, {"repair", "dcs"}} {
+		before := countLogins(t, s.endpoints)
+		s.run(args...).Exits(t, command.ExitOK)
+		if logins := countLogins(t, s.endpoints) - before; logins != 1 {
+			t.Errorf("%v: %d logins", args, logins)
+		}
+	}
+
+	s.lose()
+	takeListings()
+	s.run("repair", "dcs", "--plan").Exits(t, command.ExitOK)
+	if listed := takeListings(); listed["snapshots"] != 1 || listed["lines"] != 1 {
+		t.Errorf("listings before the question: %v", listed)
+	}
+
+	s.run("repair", "dcs", "--yes").Exits(t, command.ExitOK)
+	if listed := takeListings(); listed["snapshots"] < 2 {
+		t.Errorf("the checks after the question must list the backups again: %v", listed)
+	}
+	if logins := countLogins(t, s.endpoints); logins != 1 {
+		t.Errorf("%d logins on the restored member", logins)
+	}
+}
