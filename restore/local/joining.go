@@ -9,16 +9,11 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-// waitsToJoin reports whether the member's etcd was started without data, and asks its peers for a cluster to join.
+// waitsToJoin reports whether the member's etcd was started without a log, and asks its peers for a cluster to join.
 // It has no vote, and leaves connections waiting on both of its ports. Members that have all lost their data wait
 // for each other in this way, for 10 s each.
 func (p *memberDirs) waitsToJoin(ctx context.Context, use placeUse) bool {
 	if len(use.processes) == 0 || !lastWrite(p.wal).IsZero() || slices.ContainsFunc(use.processes, mayHaveLogOpen) {
-		return false
-	}
-
-	// A database with keys can be the best source, and is readable only when this etcd has given up.
-	if !p.hasNoData(ctx, p.unitDir(), p.wal) {
 		return false
 	}
 

@@ -102,6 +102,14 @@ func (p *memberDirs) gatherDisk(ctx context.Context, unit, wal string, req resto
 		at, err := dbfile.ReadPosition(p.dbPath(unit))
 		f.db.isBlankInUse = err == nil && at.Revision == 1
 	}
+
+	// Without a log, only the database shows how far the member has come. Such an etcd keeps the file open and answers
+	// no one while it waits for its peers.
+	if judgeDB(db) == dbInUse && f.logErr != nil {
+		if at, err := dbfile.ReadPosition(p.dbPath(unit)); err == nil {
+			f.db.position = &at
+		}
+	}
 	return f, context.Cause(ctx)
 }
 
