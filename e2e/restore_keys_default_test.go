@@ -42,7 +42,7 @@ func TestMissingKeyGetsItsLastValue(t *testing.T) {
 	undo, _ := undoOf(t, putBack("--key", "/app/01", "--key", "/new"))
 	s.expectValue("/app/01", "v2")
 	s.expectValue("/new", "only captured")
-	s.runLine(undo).Exits(t, command.ExitOK, "2 of 2 keys written")
+	s.runLine(undo).Exits(t, command.ExitOK, "2 of 2 keys deleted")
 
 	// Other calls take the backup. Their correction works after they have written.
 	for _, args := range [][]string{{"/app/1", "--prefix"}, {"/app/10", "--overwrite"}, {"/app/10", "--exact"}} {

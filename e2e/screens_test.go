@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/agents/agentstest"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/storage/storagetest"
 )
 
@@ -22,7 +23,8 @@ const screenColumns = 80
 var varyingOnScreens = []struct{ pattern, by string }{
 	{`\bl[0-9a-z]{11}\b`, "lID"}, {`\b[0-9a-f]{12,16}\b`, "HEX"}, {`\b(\d+[sm])+\b`, "AGE"}, {`\b\d{10}\b`, "N"},
 	{`\b3\.\d\.\d+`, "N"}, {`,\s+request\s+\w+`, ""}, {`(?m)^(So far|waiting).*\n(  .*\n)*`, ""},
-	{`age1\w+`, "KEY"},
+	{`age1\w+`, "KEY"}, {`(?m)^\d\d:\d\d:\d\d`, "TIME"}, {`(?m)^TIME working for .*\n`, ""},
+	{`owned\s+by\s+\S+(\s+\([^)]*\))?\.`, "owned by USER."}, {`(?m)^\[ *\d+\.AGE\]`, "[AGE]"},
 }
 
 // A recording has the screens of a person at a site, by their commands.
@@ -34,6 +36,47 @@ type recording struct {
 // TestScreens compares the commands of the short help, in success and in their most common failures, with
 // testdata/screens. It follows the commands that they suggest.
 func TestScreens(t *testing.T) {
+	r := newRecording(t)
+	r.recordFirstDay()
+	r.recordMistakes()
+	r.recordRestores()
+	r.recordOutage()
+	r.recordDataDir()
+	r.recordWithoutConfiguration()
+	r.compare()
+}
+
+func TestScreensOfServe(t *testing.T) {
+	need.Programs(t, "script")
+	r := newRecording(t)
+	r.backup()
+	r.typed("mv requorum.yaml kept.yaml", command.ExitOK)
+
+	r.show("requorum serve", command.ExitUsage)
+	r.show("requorum serve --store plain --schedule 30m", command.ExitUsage)
+	r.show("requorum serve dcs --store store --endpoints $ETCD $SPOOL", command.ExitRefused)
+
+	r.unrecorded("requorum backup --store plain --endpoints $ETCD $SPOOL", command.ExitOK)
+	r.showUntil("requorum serve --store plain --endpoints $ETCD --schedule @yearly --listen 127.0.0.1:0 $SPOOL",
+		"changes are captured")
+	r.compare()
+}
+
+func TestScreensOfDemo(t *testing.T) {
+	need.Tier(t, need.Nightly)
+	r := newRecording(t)
+	r.show("requorum demo --store ftp://backups", command.ExitUsage)
+	r.show("TMPDIR=missing requorum demo", command.ExitError)
+	r.show("TMPDIR=$PWD requorum demo --store $NO_BUCKET", command.ExitError)
+
+	// Only the chapters and the result are the same in each run.
+	const line = "TMPDIR=$PWD requorum demo"
+	chapters := regexp.MustCompile(`(?m)^\[.*\n(  \S.*\n)*|^All promises.*\n`)
+	r.record(line, strings.Join(chapters.FindAllString(r.onScreen(line, command.ExitOK), -1), ""))
+	r.compare()
+}
+
+func newRecording(t *testing.T) *recording {
 	r := &recording{site: newSingleSite(t), screens: map[string]string{}}
 	server := storagetest.StartS3(t, storagetest.S3Options{})
 	bucket := func(name string) string {
@@ -44,18 +87,17 @@ func TestScreens(t *testing.T) {
 		"PATH="+filepath.Dir(r.program)+":"+os.Getenv("PATH"))
 
 	r.put(1, 3)
-	r.recordFirstDay()
-	r.recordMistakes()
-	r.recordRestores()
-	r.recordOutage()
-	r.recordDataDir()
+	return r
+}
 
+// compare compares the screens with their golden files.
+func (r *recording) compare() {
 	for verb, got := range r.screens {
 		// Paths and durations differ in length, and so move the ends of lines.
 		name := filepath.Join("screens", verb)
 		want, _ := os.ReadFile(filepath.Join("testdata", name+".golden")) // Golden reports a missing file
 		if !slices.Equal(strings.Fields(got), strings.Fields(string(want))) {
-			agentstest.Golden(t, name, got)
+			agentstest.Golden(r.t, name, got)
 		}
 	}
 }
@@ -127,11 +169,38 @@ func (r *recording) recordOutage() {
 	r.typed("mv age.key kept.key", command.ExitOK)
 	r.show("requorum drill", command.ExitUsage)
 	r.typed("mv kept.key age.key", command.ExitOK)
+	r.typed(lastCommand(r.show("requorum check --store store --endpoints $ETCD", checkWarning)), command.ExitOK)
 }
 
 func (r *recording) recordDataDir() {
 	r.show("requorum restore --data-dir data --plan --at 2020-01-01", command.ExitNothing)
 	r.show("requorum restore --data-dir data", command.ExitRefused)
+
+	withKey := lastCommand(r.show("requorum restore --store store --data-dir data $SPOOL", command.ExitDecrypt))
+	r.show(strings.Replace(withKey, "FILE", "age.key", 1), command.ExitRefused)
+}
+
+func (r *recording) recordWithoutConfiguration() {
+	r.typed("mv requorum.yaml kept.yaml && rm requorum*.key", command.ExitOK)
+	r.show("requorum backup --store plain --endpoints $ETCD $SPOOL", command.ExitOK)
+	r.Kill(r.t)
+	r.show("requorum restore --store plain --data-dir data $SPOOL", command.ExitOK)
+
+	// The offered init finds the stopped etcd. Its exit code means that the first backup is still missing.
+	offers := r.unrecorded("requorum check --store plain --endpoints $ETCD", checkCritical)
+	initialize := regexp.MustCompile(`requorum init .*`).FindString(offers)
+	r.unrecorded(initialize+" -c own.yaml --unencrypted $SPOOL --data-dir "+r.Members[0].DataDir, command.ExitPartly)
+}
+
+// unrecorded runs a line without a terminal, and returns its stdout.
+func (r *recording) unrecorded(line string, code int) string {
+	r.t.Helper()
+	return command.Run(r.t, command.Options{Dir: r.dir, Env: r.env}, "sh", "-c", line).Exits(r.t, code).Stdout
+}
+
+// lastCommand returns the last command that a screen suggests.
+func lastCommand(screen string) string {
+	return call.FindString(screen[max(0, strings.LastIndex(screen, "requorum ")):])
 }
 
 // call matches a command of requorum up to the end of its line, and has its verb as a group.
@@ -150,6 +219,14 @@ func (r *recording) follow(screen string) string {
 // show runs a line on a terminal, records the screen, and returns it.
 func (r *recording) show(line string, code int) string {
 	r.t.Helper()
+	screen := r.onScreen(line, code)
+	r.record(line, screen)
+	return screen
+}
+
+// onScreen runs a line on a terminal, and returns the screen.
+func (r *recording) onScreen(line string, code int) string {
+	r.t.Helper()
 	device, shown := command.OpenScreen(r.t, screenColumns)
 	result := command.Run(r.t, command.Options{Dir: r.dir, Env: r.env},
 		"sh", "-c", `exec <"$0" >"$0" 2>&1; `+line, device.Name())
@@ -158,6 +235,22 @@ func (r *recording) show(line string, code int) string {
 		r.t.Errorf("%s: exit code %d, want %d:\n%s", line, result.Code, code, screen)
 	}
 
+	return screen
+}
+
+// showUntil records the screen of a service, which it stops when a text appears.
+func (r *recording) showUntil(line, text string) {
+	r.t.Helper()
+	service := command.Start(r.t, command.Options{Dir: r.dir, Env: r.env}, "script", "-qec",
+		fmt.Sprintf("stty cols %d; echo $$ >pid; exec %s", screenColumns, line), "/dev/null")
+	service.WaitStdout(r.t, text)
+	r.typed("kill $(cat pid)", command.ExitOK)
+	r.record(line, strings.ReplaceAll(service.Wait(r.t).Exits(r.t, command.ExitOK).Stdout, "\r\n", "\n"))
+}
+
+// record checks the width of a screen, and keeps it without its varying parts.
+func (r *recording) record(line, screen string) {
+	r.t.Helper()
 	for l := range strings.SplitSeq(screen, "\n") {
 		isUnbreakable := strings.HasPrefix(strings.TrimSpace(l), "requorum ") || len(strings.Fields(l)) == 1
 		if utf8.RuneCountInString(l) > screenColumns && !isUnbreakable {
@@ -170,5 +263,4 @@ func (r *recording) show(line string, code int) string {
 		text = regexp.MustCompile(v.pattern).ReplaceAllString(text, v.by)
 	}
 	r.screens[call.FindStringSubmatch(line)[1]] += text
-	return screen
 }

@@ -188,8 +188,8 @@ var passing = map[string]bool{
 var advice = map[error]string{
 	storage.ErrAccessKey: "check AWS_ACCESS_KEY_ID, the profile, or the access key in the configuration; with an " +
 		"endpoint, that it is the right server",
-	storage.ErrSecretKey: "check AWS_SECRET_ACCESS_KEY, the profile, or the secret in the configuration; a proxy " +
-		"that changes requests on their way causes the same error",
+	storage.ErrSecretKey: "check AWS_SECRET_ACCESS_KEY, the profile, or the secret in the configuration; if the " +
+		"secret is right, suspect a proxy",
 	storage.ErrExpired:  "renew them: aws sso login, or a new session token",
 	storage.ErrClock:    "set this machine's clock: timedatectl shows whether it is synchronised",
 	storage.ErrRegion:   "set region to the bucket's",

@@ -18,10 +18,10 @@ func OfferDataDir(restore advice.Choice) advice.Choice {
 
 // OfferInit returns the choice to give a configuration without members a way to the hosts.
 func OfferInit(cluster string) advice.Choice {
-	return advice.Run("init", cluster).
+	return advice.Run("init", cluster).Inheriting(advice.NoEndpoints).
 		OnlyIf("a member still has its data").
 		After("start no member yet; log in as root on the machine of that member").
-		Noting("adds the members to the configuration")
+		Noting("adds the members to the configuration (if no unit starts etcd, give --data-dir)")
 }
 
 // OfferStore is [OfferDataDir] for a machine without a configuration.

@@ -270,7 +270,7 @@ func (f Facts) readDisks() []advice.Choice {
 				d.Steps(f.Cluster).OnlyIf("most servers have lost their data, or stay off")}
 		}
 		add := decide.OfferInit(f.Cluster)
-		add.Then = new(f.run("repair"))
+		add.Then = new(f.run("repair").Inheriting(advice.NoFlags))
 		return []advice.Choice{add}
 	case HostsFail:
 		return f.byHand("start no member yet; repair what keeps requorum from the disks (" + f.Hosts.Why + ")")

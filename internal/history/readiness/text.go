@@ -106,6 +106,20 @@ func (p Part) HasAge() bool {
 	return p.State == Proven
 }
 
+// ProvenAt returns the time of the oldest proof, or zero unless all that can be tried is proven.
+func (r *Result) ProvenAt() (oldest time.Time) {
+	for _, p := range r.Parts {
+		switch {
+		case p.hasNothingToTry():
+		case p.State != Proven, !p.isAnswered():
+			return time.Time{}
+		case oldest.IsZero(), p.Time.Before(oldest):
+			oldest = p.Time
+		}
+	}
+	return oldest
+}
+
 // Describe returns the states with their ages in one line, and the command that tries what was not tried.
 func (r *Result) Describe(call advice.Call, now time.Time) string {
 	var parts []string

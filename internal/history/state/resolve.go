@@ -45,6 +45,8 @@ type Request struct {
 	Installs bool
 	// Prepares means that another program will restore the point. A newer backup of another history is a refusal then.
 	Prepares bool
+	// Undoes means that the caller expects only the keys that one command has saved.
+	Undoes bool
 }
 
 // Resolve returns the point that a request names. If no source contains this state, the point is the last known state
@@ -87,7 +89,7 @@ func (f *Finder) Resolve(ctx context.Context, r Request) (p Point, err error) {
 			err = UnlistedError{f.Unlisted}
 		}
 	}
-	if err == nil && p.Partial() {
+	if err == nil && p.Partial() && !r.Undoes {
 		p.Note = JoinNotes("it has ONLY the keys that one command changed, with revisions of its own", p.Note)
 		if r.Replaces {
 			return Point{}, p.RefusePartial()

@@ -29,6 +29,8 @@ func (m Member) symptom() Finding {
 	switch {
 	case m.Proves == cluster.AnswerNoLeader:
 		p.What, p.Advice = fmt.Sprintf("member %s at %s runs without a leader", m.Name, m.Endpoint), ""
+	case m.Proves == cluster.AnswerNothingListens && m.Name == m.Endpoint:
+		p.What, p.Advice = "etcd on "+m.Name+" is stopped: nothing listens there", ""
 	case m.Proves == cluster.AnswerNothingListens:
 		p.What, p.Advice = fmt.Sprintf("etcd on %s is stopped: nothing listens at %s", m.Name, m.Endpoint), ""
 	case m.Proves == cluster.AnswerQuorum:

@@ -58,6 +58,11 @@ func Apply(ctx context.Context, f *state.Finder, client *cluster.Client, to safe
 		}
 	}
 	err = Write(ctx, client, slices.Values(writes), done)
-	f.Say("%d of %s written", len(o.Results)-o.Left, catalog.Count(len(steps), "key"))
+
+	verb := "deleted"
+	if slices.ContainsFunc(steps, func(s Step) bool { return s.Action() != "delete" }) {
+		verb = "written"
+	}
+	f.Say("%d of %s %s", len(o.Results)-o.Left, catalog.Count(len(steps), "key"), verb)
 	return o, adviseRights(err)
 }

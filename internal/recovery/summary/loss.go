@@ -58,7 +58,11 @@ func (w *Writer) describeEffect(loss decide.Loss) {
 	case e.Unknown != "":
 		w.line("  What this undoes %s.", e.Summary)
 	case e.IsEmpty() && e.Later == "" && e.Doubt != "":
-		w.line("  Writes may be lost: %s.", e.Doubt)
+		if loss.Extent == decide.LaterWrites { // describeLaterWrites has named the loss
+			w.line("  Caution: %s.", e.Doubt)
+		} else {
+			w.line("  Writes may be lost: %s.", e.Doubt)
+		}
 	case e.LostAfter > 0: // describeLaterWrites has named these writes
 		counted := *e
 		counted.LostAfter = 0

@@ -98,7 +98,7 @@ func (w *Writer) Report(r restore.Report, cluster string) {
 	}
 	w.line("")
 	took := fmt.Sprintf("in %.0f s", max(1, r.RTOSeconds))
-	if slices.ContainsFunc(r.Agents, func(v agents.Verdict) bool { return len(failedChecks(v)) > 0 }) {
+	if hasRemarks(r) {
 		took += ", but see the remarks above"
 	}
 	switch {
@@ -110,11 +110,42 @@ func (w *Writer) Report(r restore.Report, cluster string) {
 		w.line("%s has its old data dirs back%s.", cluster, w.unstarted)
 	case r.Kind == restore.PlanRollback:
 		w.line("%s is rolled back, %s. To undo it: %s %s", cluster, took, w.Undo, r.Run)
-	case len(w.plan.Disks) == 0 || r.Elsewhere != "" || len(r.Gone) > 0: // there is nothing to go back to
+	case !w.canUndo(r):
 		w.line("%s is restored, %s.", cluster, took)
 	default:
 		w.line("%s is restored, %s. To undo it: %s", cluster, took, w.Undo)
 	}
+}
+
+// ReportStep is like Report, for a successful step of a repair, which states the result itself.
+func (w *Writer) ReportStep(r restore.Report, cluster string) {
+	if goesBack := w.plan.Abandoned || reverts(w.plan) || r.Kind == restore.PlanRollback; goesBack {
+		w.Report(r, cluster) // the result of the repair would not show that
+		return
+	}
+
+	w.Findings(r)
+	w.line("")
+
+	var next []string
+	if hasRemarks(r) {
+		next = append(next, "Read the remarks above.")
+	}
+	if w.plan.Replace == nil && w.canUndo(r) {
+		next = append(next, "To undo the restore: "+w.Undo)
+	}
+	if len(next) > 0 {
+		w.line("%s", strings.Join(next, " "))
+	}
+}
+
+// canUndo reports whether a restore has left something to go back to.
+func (w *Writer) canUndo(r restore.Report) bool {
+	return len(w.plan.Disks) > 0 && r.Elsewhere == "" && len(r.Gone) == 0
+}
+
+func hasRemarks(r restore.Report) bool {
+	return slices.ContainsFunc(r.Agents, func(v agents.Verdict) bool { return len(failedChecks(v)) > 0 })
 }
 
 // verdicts writes a line for each agent, and all its checks that have not passed. Many agents without such a check

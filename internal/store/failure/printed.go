@@ -13,8 +13,11 @@ type Printed struct{ causes sync.Map }
 
 // Shorten returns the text of a note, and counts its failures as printed. Of a failure that was printed before, only
 // the kind remains, or nothing if the failure is a further line of an error.
-func (p *Printed) Shorten(n Note) string {
-	e := editor{printed: p, rest: n.Text}
+func (p *Printed) Shorten(n Note) string { return p.ShortenAbove(n, "") }
+
+// ShortenAbove is like Shorten, and also leaves out an advice that the caller prints below the note.
+func (p *Printed) ShortenAbove(n Note, advice string) string {
+	e := editor{printed: p, adviceBelow: advice, rest: n.Text}
 	e.visit(n.Err, (*storage.Error).Error)
 	return e.done + e.rest
 }
@@ -27,8 +30,9 @@ func (p *Printed) has(e *storage.Error) bool {
 // An editor walks through the errors of a note, in the order in which the note quotes them. It finds each error by the
 // error's own text, so no wording matters.
 type editor struct {
-	printed    *Printed
-	done, rest string
+	printed     *Printed
+	adviceBelow string
+	done, rest  string
 }
 
 // visit shortens the failures in err. describe returns the text of a failure that is new.
@@ -46,11 +50,17 @@ func (e *editor) visit(err error, describe func(*storage.Error) string) {
 }
 
 func (e *editor) shortenFailure(failure *storage.Error, describe func(*storage.Error) string) {
+	shown := *failure
+	if shown.Advice == e.adviceBelow {
+		shown.Advice = ""
+	}
+
 	if !concernsStore(failure) {
+		e.rest = strings.Replace(e.rest, failure.Error(), shown.Error(), 1)
 		return
 	}
 
-	text := describe(failure)
+	text := describe(&shown)
 	if e.printed.has(failure) {
 		text = kindOf(failure)
 	}

@@ -55,7 +55,19 @@ type Command struct {
 	Line string `json:"line,omitempty"`
 	// IsGlobal means that the command takes no cluster, as "config check".
 	IsGlobal bool `json:"-"`
+	// Inherits applies if flags, such as --store, replace the configuration in the present call.
+	Inherits Inheritance `json:"-"`
 }
+
+// An Inheritance selects the flags that a suggested command gets from a call without a configuration.
+type Inheritance int
+
+// The kinds of [Inheritance].
+const (
+	AllFlags    Inheritance = iota
+	NoEndpoints             // the command finds a stopped etcd on its machine
+	NoFlags                 // the command uses a configuration
+)
 
 // Repeats reports whether the command is the present call again.
 func (c Command) Repeats() bool { return c.Verb == "" && c.Line == "" }

@@ -24,6 +24,12 @@ func (c Choice) With(flags ...Flag) Choice {
 	return c
 }
 
+// Inheriting returns the choice with a [Command.Inherits].
+func (c Choice) Inheriting(which Inheritance) Choice {
+	c.Command.Inherits = which
+	return c
+}
+
 // OnlyIf returns the choice with a condition.
 func (c Choice) OnlyIf(condition string) Choice {
 	c.If = condition

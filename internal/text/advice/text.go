@@ -71,6 +71,28 @@ func (o *Offer) List(label string) string {
 	return b.String()
 }
 
+// ListInRows is like [Offer.List], but a choice with a condition or a first step has the rows of a [Offer.Table].
+func (o *Offer) ListInRows(label string) string {
+	var b strings.Builder
+	for _, c := range o.Choices {
+		if c.If == "" && c.First == "" {
+			b.WriteString(Of(c).List(label))
+		} else {
+			b.WriteString(c.listInRows(label))
+		}
+		label = "  or"
+	}
+	return b.String()
+}
+
+func (c Choice) listInRows(label string) string {
+	text := label + ":\n  " + strings.ReplaceAll(c.rows(), "\n", "\n  ") + "  " + c.Command.String() + "\n"
+	if c.Then != nil {
+		text += Of(*c.Then).ListInRows("  afterwards")
+	}
+	return text
+}
+
 // Table returns the choices for the end of a failed command. Each command has a line of its own, which is never broken.
 func (o *Offer) Table() string { return o.TableIn(safetext.Width) }
 
@@ -85,13 +107,17 @@ func (o *Offer) TableIn(width int) string {
 
 // block returns the lines of a choice in a [Offer.Table].
 func (c Choice) block(width int) string {
-	facts := row("if:", c.If) + row("first:", c.First) + row("keeps:", c.Keeps) + row("loses:", c.Loses) +
-		row("note:", c.Note)
-	text := safetext.Wrap(facts, width) + "  " + c.Command.String() + "\n"
+	text := safetext.Wrap(c.rows(), width) + "  " + c.Command.String() + "\n"
 	if c.Then != nil {
 		text += "and afterwards:\n" + c.Then.block(width)
 	}
 	return text
+}
+
+// rows returns a line for each fact that a person must know before the command.
+func (c Choice) rows() string {
+	return row("if:", c.If) + row("first:", c.First) + row("keeps:", c.Keeps) + row("loses:", c.Loses) +
+		row("note:", c.Note)
 }
 
 func row(label, text string) string {

@@ -28,13 +28,6 @@ type plainLog struct {
 func (l plainLog) Enabled(_ context.Context, level slog.Level) bool { return level >= l.level }
 
 func (l plainLog) Handle(_ context.Context, r slog.Record) error {
-	word := "log"
-	switch {
-	case r.Level >= slog.LevelError:
-		word = "error"
-	case r.Level >= slog.LevelWarn:
-		word = "warning"
-	}
 	var more []string
 	for _, a := range l.attrs {
 		more = append(more, a.String())
@@ -53,7 +46,7 @@ func (l plainLog) Handle(_ context.Context, r slog.Record) error {
 		return true
 	})
 
-	text := word + ": " + r.Message
+	text := labelOf(r.Level) + ": " + r.Message
 	if len(more) > 0 {
 		text += " (" + strings.Join(more, ", ") + ")"
 	}
@@ -75,6 +68,19 @@ func (l plainLog) WithAttrs(attrs []slog.Attr) slog.Handler {
 
 func (l plainLog) WithGroup(string) slog.Handler { return l }
 
+func labelOf(level slog.Level) string {
+	switch {
+	case level >= slog.LevelError:
+		return "error"
+	case level >= slog.LevelWarn:
+		return "warning"
+	}
+	return "log"
+}
+
+// stageKey is the attribute of all entries of a [StageLog].
+const stageKey = "stage"
+
 // StageLog logs the stages of a scheduled run.
 type StageLog struct {
 	Log *slog.Logger
@@ -90,7 +96,7 @@ func (s *StageLog) Start(stage string, _ int64) {
 		s.began = map[string]time.Time{}
 	}
 	s.began[stage] = time.Now()
-	s.Log.Debug("stage starts", "stage", stage)
+	s.Log.Debug("stage starts", stageKey, stage)
 }
 
 func (*StageLog) Advance(string, int64) {}
@@ -98,6 +104,6 @@ func (*StageLog) Advance(string, int64) {}
 func (s *StageLog) Done(stage, detail string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.Log.Info("stage is done", "stage", stage, "took", time.Since(s.began[stage]).Round(time.Millisecond),
+	s.Log.Info("stage is done", stageKey, stage, "took", time.Since(s.began[stage]).Round(time.Millisecond),
 		"detail", detail)
 }

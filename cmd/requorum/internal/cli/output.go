@@ -46,7 +46,7 @@ func (a *App) PrintWait(text string) {
 
 // PrintError writes an error for people, also with --quiet.
 func (a *App) PrintError(err error) {
-	fmt.Fprintf(a.Prose(a.Err), "requorum: %s\n", a.describeError(err))
+	fmt.Fprintf(a.Prose(a.Err), "requorum: %s\n", a.describeError(err, nil))
 }
 
 // PrintJSON writes v as one indented JSON document on stdout.

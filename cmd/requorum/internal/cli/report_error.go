@@ -46,9 +46,9 @@ func (a *App) report(ctx context.Context, err error) {
 	refusals, rest := agents.SplitRefusals(err)
 	switch {
 	case wasSignalled && !errors.Is(err, s):
-		fmt.Fprintf(a.Prose(a.Err), "requorum: %v: %s\n", s, a.describeError(err))
+		fmt.Fprintf(a.Prose(a.Err), "requorum: %v: %s\n", s, a.describeError(err, nil))
 	case rest != nil:
-		fmt.Fprintf(a.Prose(a.Err), "requorum: %s\n", a.withoutOfferedAdvice(a.describeError(rest), err))
+		fmt.Fprintf(a.Prose(a.Err), "requorum: %s\n", a.describeError(rest, a.offerAfter(err)))
 	}
 	isCombined := len(slices.Compact(findOffers(err))) > 1
 	for _, r := range refusals {
@@ -75,16 +75,6 @@ func (a *App) report(ctx context.Context, err error) {
 		}
 		_ = a.PrintJSON(map[string]any{"error": fields})
 	}
-}
-
-// withoutOfferedAdvice returns the text of an error without the advice of a store, if the offer below begins with it.
-func (a *App) withoutOfferedAdvice(text string, err error) string {
-	ofStore, isOfStore := errors.AsType[*storage.Error](err)
-	offer := a.offerAfter(err)
-	if a.IsDetailed() || !isOfStore || offer == nil || offer.Choices[0].First != ofStore.Advice {
-		return text
-	}
-	return strings.Replace(text, " ("+ofStore.Advice+")", "", 1)
 }
 
 // describeAnswer returns the ways past one refusal. Without -v, it does not repeat the steps of the first offered
@@ -118,8 +108,9 @@ func (a *App) printOffer(err error) *advice.Offer {
 	return offer
 }
 
-// describeError returns the text of an error. Without -v, that of an unfinished run lacks its step and its commands.
-func (a *App) describeError(err error) string {
+// describeError returns the text of an error. Without -v, that of an unfinished run lacks its step and its commands,
+// and that of a store lacks the advice with which the offer below it begins. below can be nil.
+func (a *App) describeError(err error, below *advice.Offer) string {
 	text := err.Error()
 
 	stopped, isUnfinished := errors.AsType[*restore.Stopped](err)
@@ -129,7 +120,11 @@ func (a *App) describeError(err error) string {
 		text = strings.Replace(text, stopped.Error(), brief.Error(), 1)
 	}
 
-	return a.Shorten(failure.Note{Text: text, Err: err})
+	note := failure.Note{Text: text, Err: err}
+	if below == nil || a.failures == nil || a.IsDetailed() {
+		return a.Shorten(note)
+	}
+	return a.failures.ShortenAbove(note, below.Choices[0].First)
 }
 
 // whereOf returns the key, endpoint or store that an error is about, or "".
@@ -192,10 +187,16 @@ func adviceFor(err error) string {
 		return "nothing was changed; to continue, the name of the cluster must be typed as in the configuration"
 	case errors.Is(err, ErrNoKeyFile):
 		return "put your copy of the key at that path, or give --identity-file FILE"
-	case errors.Is(err, seal.ErrCannotDecrypt):
+	case errors.Is(err, seal.ErrCannotDecrypt) && !offersKey(err):
 		return "give the key that fits as identity_file in the configuration, or as --identity-file FILE"
 	}
 	return ""
+}
+
+// offersKey reports whether an error has a command with [KeyFlag].
+func offersKey(err error) bool {
+	hasKey := func(c advice.Choice) bool { return slices.Contains(c.Command.Flags, KeyFlag) }
+	return slices.ContainsFunc(advice.Combine(findOffers(err)...), hasKey)
 }
 
 // isBrokenPipe reports whether an error means that the reader of stdout has ended, as with | head.

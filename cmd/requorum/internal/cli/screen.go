@@ -9,6 +9,7 @@ import (
 	"github.com/fatih/color"
 	"golang.org/x/term"
 
+	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
@@ -17,7 +18,7 @@ const minWidth = 40
 
 // Width returns the number of columns that text for people fits on a stream of the app.
 func (a *App) Width(to io.Writer) int {
-	if a.isReporter(to) {
+	if isReporter(to) {
 		to = a.session.stderr
 	}
 	return widthOf(to)
@@ -28,8 +29,9 @@ func (a *App) Width(to io.Writer) int {
 func (a *App) IsBriefScreen() bool { return screenWidth(a.Out) > 0 && !a.IsDetailed() }
 
 // isReporter reports whether a stream leads through the bars to stderr.
-func (a *App) isReporter(to io.Writer) bool {
-	return a.Reporter != nil && safetext.Raw(to) == io.Writer(a.Reporter)
+func isReporter(to io.Writer) bool {
+	_, ok := safetext.Raw(to).(*progress.Reporter)
+	return ok
 }
 
 func widthOf(w io.Writer) int {

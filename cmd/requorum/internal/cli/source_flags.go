@@ -84,6 +84,12 @@ func (a *App) UseFlags(cluster string) {
 	visit(a.root)
 }
 
+// KeyFlag stands for the key of the backups in a suggested command.
+var KeyFlag = advice.Flag{Name: "--identity-file", Value: "FILE"}
+
+// SuggestKey adds [KeyFlag] to the restores that are suggested from now on. It must follow UseFlags.
+func (a *App) SuggestKey() { a.inherited["restore"] = append(a.inherited["restore"], KeyFlag) }
+
 // UsesFlags reports whether UseFlags was called.
 func (a *App) UsesFlags() bool { return a.inherited != nil }
 
@@ -124,12 +130,14 @@ func FlagsOf(name string, f *pflag.Flag) []advice.Flag {
 
 // WithSource returns a suggested command with the flags that describe the cluster of this call, if there are any.
 func (a *App) WithSource(c advice.Command) advice.Command {
-	if !a.UsesFlags() {
+	if !a.UsesFlags() || c.Inherits == advice.NoFlags {
 		return c
 	}
 
 	if c.Verb == advice.CheckConfig().Command.Verb { // there is no configuration to check
 		c = advice.Run("check", a.Named).Command
 	}
-	return c.With(a.inherited[c.Verb]...)
+
+	isLeftOut := func(f advice.Flag) bool { return c.Inherits == advice.NoEndpoints && f.Name == "--endpoints" }
+	return c.With(slices.DeleteFunc(slices.Clone(a.inherited[c.Verb]), isLeftOut)...)
 }

@@ -185,7 +185,7 @@ func checkStoredByFlags(ctx context.Context, t *wiring.Target, f drillFlags) err
 	}
 	m, err := repo.Manifest(ctx, chosen)
 	if isWrongKey := err == nil && !seal.Fits(ids, m.Recipients); len(ids) == 0 || isWrongKey {
-		return fmt.Errorf("%w: backup %s needs its key as --identity-file", seal.ErrCannotDecrypt, chosen.ID)
+		return fmt.Errorf("%w: the key of backup %s was not given", seal.ErrCannotDecrypt, chosen.ID)
 	}
 	return nil
 }

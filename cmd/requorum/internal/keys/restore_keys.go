@@ -174,7 +174,8 @@ func (r *keysRun) openPast(ctx context.Context) (point state.Point, err error) {
 		return point, err
 	}
 
-	wanted := state.Request{At: cmp.Or(r.flags.undo, r.flags.At), Whole: r.flags.chooseSource().isDefault(), Writes: true}
+	wanted := state.Request{At: cmp.Or(r.flags.undo, r.flags.At), Whole: r.flags.chooseSource().isDefault(), Writes: true,
+		Undoes: r.flags.undo != ""}
 	r.finder, point, err = t.FindPointIn(ctx, r.repo, wanted)
 	return point, err
 }

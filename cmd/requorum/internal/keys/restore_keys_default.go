@@ -23,11 +23,19 @@ func noteDefaultStates(t *wiring.Target, r restorekeys.Request) {
 	}
 
 	for _, m := range r.Missing {
-		t.PrintNote("last known value of %s: %s", state.ShowKey(m.Key), m.Last.Point)
+		t.PrintNote("last known value of %s: %s", state.ShowKey(m.Key), describeOrigin(m.Last.Point))
 		if !m.Last.IsFinal {
 			t.PrintNote("warning: its deletion was not found, so the key can have had a later value")
 		}
 	}
+}
+
+// describeOrigin returns where the value of a missing key comes from. The running cluster has it only in its history.
+func describeOrigin(p state.Point) string {
+	if p.Kind == state.KindCluster && p.Note == "" {
+		return fmt.Sprintf("revision %d, from etcd's history", p.Revision)
+	}
+	return p.String()
 }
 
 // spellLog returns the command that shows the changes of the cluster.

@@ -14,10 +14,12 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/sys/notice"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
@@ -79,6 +81,11 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 	if err != nil {
 		return err
 	}
+
+	mayOfferRestore := c.Worst() == problem.Critical && c.LastBackup != nil
+	if mayOfferRestore && !env.JSON() && wiring.LacksKey(ctx, t) {
+		t.SuggestKey()
+	}
 	completeAdvice(t, c.Problems)
 
 	if env.JSON() {
@@ -105,7 +112,16 @@ func completeAdvice(t *wiring.Target, problems []check.Entry) {
 		if p.Offer == nil {
 			continue
 		}
-		p.Offer, p.Brief = p.Offer.Map(t.WithSource), p.Brief.Map(t.WithSource)
+
+		// Only a call with the configuration replaces a stored result about readiness.
+		first := p.Offer.Choices[0]
+		onlyTriesAgain := first.Command.Verb == advice.CheckConfig().Command.Verb && first.First == ""
+		if p.Name == health.NotReady && onlyTriesAgain {
+			p.Offer = advice.Of(first.After("go to the machine that has the configuration"))
+			p.Brief = p.Offer
+		} else {
+			p.Offer, p.Brief = p.Offer.Map(t.WithSource), p.Brief.Map(t.WithSource)
+		}
 		p.Advice = p.Offer.Sentence()
 	}
 }
@@ -179,7 +195,7 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 		safetext.Linef(out, "not seen: %s", c.Unseen)
 	}
 	if r := c.Readiness; r != nil && !a.UsesFlags() {
-		safetext.Linef(out, "readiness: %s", r.Describe(a.Complete, cli.Now()))
+		safetext.Linef(out, "readiness: %s", describeReadiness(a, r))
 	}
 	for _, m := range c.Members {
 		role := ""
@@ -196,6 +212,14 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 		}
 	}
 	showAgents(a, c.Agents)
+}
+
+// describeReadiness returns the parts of a result. A screen gets only the age, if no part needs attention.
+func describeReadiness(a *cli.App, r *readiness.Result) string {
+	if proven := r.ProvenAt(); a.IsBriefScreen() && !proven.IsZero() {
+		return "the checks for a restore passed " + catalog.Age(max(0, cli.Now().Sub(proven))) + " ago"
+	}
+	return r.Describe(a.Complete, cli.Now())
 }
 
 // describeUntried returns which parts of a restore were not tried, or "". Only a configuration can try them.
@@ -218,7 +242,7 @@ func showProblems(a *cli.App, problems []check.Entry) {
 		if p.Offer != nil && a.IsDetailed() {
 			try = p.Offer.List("  try")
 		} else if p.Brief != nil {
-			try = p.Brief.List("  try")
+			try = a.ListChoices(p.Brief, "  try")
 		}
 		if !shown[try] {
 			shown[try] = true

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"os"
@@ -81,7 +82,7 @@ func serveLogger(app *cli.App, format string) (*slog.Logger, error) {
 	}
 	switch format {
 	case "text":
-		return slog.New(slog.NewTextHandler(app.Err, o)), nil
+		return cmp.Or(app.ScreenLog(o.Level.Level()), slog.New(slog.NewTextHandler(app.Err, o))), nil
 	case "json":
 		return slog.New(slog.NewJSONHandler(app.Err, o)), nil
 	}

@@ -234,7 +234,7 @@ func (r *repairRun) showLeft(report repaired) {
 			r.showCause(c.What)
 		}
 		if isShared := i+1 < len(report.Causes) && reflect.DeepEqual(c.Choices(), report.Causes[i+1].Choices()); !isShared {
-			fmt.Fprint(r.text(), advice.Of(c.Choices()...).List(label))
+			fmt.Fprint(r.text(), r.ListChoices(advice.Of(c.Choices()...), label))
 		}
 	}
 	isUnknown := func(c diagnosis.CauseReport) bool { return c.Kind == diagnosis.Unknown }
@@ -287,7 +287,7 @@ func (r *repairRun) showLastStep() {
 
 func (r *repairRun) showAdvice(p check.Entry, label string) {
 	if p.Offer != nil {
-		fmt.Fprint(r.text(), p.Offer.Map(r.Complete).List(label))
+		fmt.Fprint(r.text(), r.ListChoices(p.Offer.Map(r.Complete), label))
 	} else if p.Advice != "" {
 		r.say("%s: %s", label, safetext.Line(p.Advice))
 	}
@@ -306,7 +306,7 @@ func (r *repairRun) offerNewStores() {
 		choice.Command.Line = r.Spell(choice.Command)
 		choices = append(choices, choice)
 	}
-	fmt.Fprint(r.text(), advice.Of(choices...).List("  try"))
+	fmt.Fprint(r.text(), r.ListChoices(advice.Of(choices...), "  try"))
 }
 
 // isUncompared reports whether etcd only looks healthy, as it also does after an empty start.

@@ -186,6 +186,10 @@ func showRestore(t *wiring.Target, report restore.Report, err error) error {
 		t.Brief.Findings(report)
 		return cli.CodeError{Code: cli.ExitPartly}
 	}
+	if t.Brief != nil && t.IsRemedy && err == nil {
+		t.Brief.ReportStep(report, t.Cluster.Name)
+		return nil
+	}
 	ShowReport(t, report)
 	return err
 }

@@ -119,6 +119,10 @@ func (c hostlessCall) begin(ctx context.Context) error {
 			return c.confirm(ctx, t, plan, q)
 		},
 	})
+	if needsBackups := !strings.HasPrefix(c.flags.From, "file:"); needsBackups {
+		err = wiring.AskForKeyFirst(ctx, t, err)
+	}
+
 	switch {
 	case errors.Is(err, errOnlyShown):
 		return showPlan(t, result.Plan, nil)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +19,7 @@ import (
 	restorecmd "github.com/requorum/requorum/cmd/requorum/internal/restore"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/configcheck"
 	"github.com/requorum/requorum/internal/app/demo"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
@@ -61,7 +63,7 @@ func runDemo(ctx context.Context, env *wiring.Env, storeURL string, keep bool) (
 	}
 	dir, err := os.MkdirTemp("", "requorum-demo-")
 	if err != nil {
-		return err
+		return fmt.Errorf("the demo needs a temporary directory, which TMPDIR can name: %w", err)
 	}
 	defer func() {
 		if keep {
@@ -107,6 +109,10 @@ func demoProduct(ctx context.Context, env *wiring.Env, configFile string) (p dem
 	if err != nil {
 		return p, err
 	}
+	if problems := configcheck.ProbeStores(ctx, cfg); len(problems) > 0 { // capture would only keep trying
+		return p, errors.New(strings.TrimSpace(problems[0].What + "\n  " + problems[0].Advice))
+	}
+
 	t, err := env.TargetIn(cfg, "demo")
 	if err != nil {
 		return p, err

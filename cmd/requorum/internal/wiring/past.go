@@ -81,9 +81,13 @@ func (t *Target) FindPointIn(ctx context.Context, repo *repository.Repository, r
 		f.Close()
 		return nil, point, err
 	}
-	if !r.Whole {
+
+	switch {
+	case r.Undoes && point.Partial(): // its revisions are not those of the cluster
+		t.PrintNote("%s", state.JoinNotes("going back to the keys that were saved as "+point.ID, point.Note))
+	case !r.Whole:
 		t.PrintNote("%s", point)
-	} else if point.Note != "" {
+	case point.Note != "":
 		t.PrintNote("%s", point.Note)
 	}
 	return f, point, nil

@@ -133,6 +133,9 @@ func (t *Target) refuseWithoutMembers() error {
 func RefuseWithoutHosts(t *Target) error {
 	restore := advice.Run("restore", t.Cluster.Name)
 	if t.IsByFlags() {
+		if LacksKey(t.Context(), t) {
+			t.SuggestKey()
+		}
 		return &advice.Error{
 			Err:   cli.Usage("--data-dir is missing: without a configuration, restore only writes a data dir"),
 			Offer: advice.Of(decide.OfferDataDir(restore)),
