@@ -42,12 +42,15 @@ func TestAnsible(t *testing.T) {
 	const environment = "export LC_ALL=C.UTF-8 ANSIBLE_SSH_TRANSFER_METHOD=piped; " // the hosts have no SFTP
 	run := environment + blocks[2] + " -e secret_key="
 
-	member.typeIn(t, run+"mistyped || true", "the secret key is wrong", "failed=1")
+	failed := member.typeIn(t, run+"mistyped || true", "the secret key is wrong", "failed=1")
+	if strings.Contains(failed, "mistyped") {
+		t.Error("the secret is in the output of a failure")
+	}
 
 	member.typeIn(t, run+secret, "changed=2", "failed=0")
 	h.typeIn(t, "systemctl is-active requorum; systemctl is-active requorum-readiness.timer; requorum verify dcs")
 	const key = "/etc/requorum/requorum.key"
-	if member.exec(t, "cat", "/root/keys/backup"+key) != h.read(t, key) {
+	if member.exec(t, "sh", "-c", "cat /root/keys/*/backup"+key) != h.read(t, key) {
 		t.Error("the play has not fetched the key")
 	}
 
