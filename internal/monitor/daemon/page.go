@@ -220,7 +220,7 @@ func (v statusView) Problems() []incident {
 func (v statusView) Cards() []card {
 	var cards []card
 	for _, c := range v.Clusters {
-		cards = append(cards, card{ClusterState: c, Problems: v.groupByCause(v.problemsOf(c.Cluster))})
+		cards = append(cards, v.detailedCard(c.Cluster))
 	}
 	rank := func(c card) int {
 		if c.Quorum == QuorumLost {

@@ -40,13 +40,17 @@ func TestStoreOutageIsOneProblem(t *testing.T) {
 		{Cluster: "one", Stores: []StoreState{{Name: "main"}}},
 		{Cluster: "two", Stores: []StoreState{{Name: "main"}, {Name: "far", OK: true}}},
 	}}
-	got := s.groupByCause([]Alert{
+	s.Alerts = []Alert{
 		{Problem: problem.Problem{Name: Stores}},
 		{Cluster: "one", Problem: problem.Problem{Name: "capture"}},
 		{Cluster: "one", Problem: problem.Problem{Name: rpo}},
 		{Cluster: "two", Problem: problem.Problem{Name: rpo}},
-	})
+	}
+	got := s.groupByCause(s.Alerts)
 	if len(got) != 2 || len(got[0].Effects) != 2 || got[1].Cluster != "two" {
 		t.Errorf("want the store with two effects, and the problem of cluster two: %+v", got)
+	}
+	if first := (statusView{Status: s}).Cards()[0]; len(first.Problems) != 1 {
+		t.Errorf("the card counts other problems than the headline: %+v", first)
 	}
 }
