@@ -57,7 +57,7 @@ settings:
   schedules: {snapshot: "@hourly", verify: "@daily"}
   capture: 5s
   retention: {hourly: 48, daily: 14, weekly: 8}
-configuration: "" # replaces the whole file
+configuration: "" # replaces the whole file, also the keys that serve, signers and storeCASecret would write
 
 environmentSecret: "" # its keys become variables, such as AWS_ACCESS_KEY_ID
 env: []
@@ -71,6 +71,7 @@ podLabels: {} # such as azure.workload.identity/use: "true"
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []
+# A podAntiAffinity must select app.kubernetes.io/component: serve.
 affinity: {} # pods beside the service get no podAntiAffinity, and follow it to its storeClaim
 priorityClassName: ""
 podSecurityContext: {}
@@ -81,7 +82,7 @@ extraVolumeMounts: []
 replicas: 1 # more than one elect a leader, in the etcd that they back up
 spoolSize: 40Gi
 # A PersistentVolumeClaim for the spool of one replica, so that changes which wait for a store outlast the pod. Without
-# it they outlast only the container; with kubeadm they are in /var/lib/requorum-NAMESPACE-RELEASE on the node.
+# it they outlast only the container; with kubeadm they are in /var/lib/requorum-NAMESPACE-DEPLOYMENT on the node.
 spoolClaim: ""
 resources:
   requests: {cpu: 100m, memory: 128Mi, ephemeral-storage: 1Gi}
@@ -108,5 +109,5 @@ monitoring:
 # A Role for restores of the StatefulSet, and a suspended CronJob that has it. You create a Job from that to restore.
 restore:
   enabled: false
-  annotations: {} # of its account RELEASE-restore, over those of serviceAccount
+  annotations: {} # of its own account, over those of serviceAccount
   subjects: [] # people who get the Role too, such as [{kind: Group, name: on-call}]
