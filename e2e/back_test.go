@@ -695,7 +695,7 @@ func TestLowerBackupWhileAStoreIsAway(t *testing.T) {
 	s.run("copy", "dcs", "--to", "main").Exits(t, command.ExitOK)
 	s.run("expire", "dcs").Exits(t, command.ExitOK)
 	s.run("get", "dcs", "--prefix", "/new/", "--at", lower.ID).Exits(t, command.ExitOK, "/new/")
-	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "out of sight", "--at "+full.ID, "--at "+lower.ID)
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "unreachable", "--at "+full.ID, "--at "+lower.ID)
 	s.run("restore", "dcs", "--plan", "--at", full.ID).Exits(t, command.ExitOK, lower.ID+" may be of another history")
 	s.run("restore", "dcs", "--yes", "--at", "5").Exits(t, command.ExitRefused, full.ID+"@5", lower.ID+"@5")
 }

@@ -92,11 +92,14 @@ func newRecording(t *testing.T) *recording {
 
 // compare compares the screens with their golden files.
 func (r *recording) compare() {
+	commands := regexp.MustCompile(`(?m)^ *requorum .* --.*$`)
 	for verb, got := range r.screens {
 		// Paths and durations differ in length, and so move the ends of lines.
 		name := filepath.Join("screens", verb)
 		want, _ := os.ReadFile(filepath.Join("testdata", name+".golden")) // Golden reports a missing file
-		if !slices.Equal(strings.Fields(got), strings.Fields(string(want))) {
+		hasSameWords := slices.Equal(strings.Fields(got), strings.Fields(string(want)))
+		hasSameCommands := slices.Equal(commands.FindAllString(got, -1), commands.FindAllString(string(want), -1))
+		if !hasSameWords || !hasSameCommands {
 			agentstest.Golden(r.t, name, got)
 		}
 	}
@@ -106,6 +109,7 @@ func (r *recording) recordFirstDay() {
 	r.show("requorum init -c new.yaml --endpoints $ETCD </dev/null", command.ExitUsage)
 	r.show("requorum init -c new.yaml --endpoints $ETCD --store $NO_BUCKET --encrypt", command.ExitUsage)
 	r.show("requorum init -c new.yaml --endpoints $ETCD --store other --encrypt $SPOOL", command.ExitOK)
+	r.run("-c", "new.yaml", "config", "check", "--file-only").Exits(r.t, command.ExitOK) // also against the schema
 
 	r.show("requorum show", command.ExitNothing)
 	r.follow(r.show("requorum list", command.ExitOK))
@@ -189,7 +193,17 @@ func (r *recording) recordWithoutConfiguration() {
 	// The offered init finds the stopped etcd. Its exit code means that the first backup is still missing.
 	offers := r.unrecorded("requorum check --store plain --endpoints $ETCD", checkCritical)
 	initialize := regexp.MustCompile(`requorum init .*`).FindString(offers)
-	r.unrecorded(initialize+" -c own.yaml --unencrypted $SPOOL --data-dir "+r.Members[0].DataDir, command.ExitPartly)
+	told := r.unrecorded(initialize+" -c own.yaml --unencrypted $SPOOL 2>&1 --data-dir "+r.Members[0].DataDir,
+		command.ExitPartly)
+	if !strings.Contains(told, "Complete the members") {
+		r.t.Errorf("without a unit, repair cannot be the next step:\n%s", told)
+	}
+
+	// Only a person can stop an etcd that has started empty, so repair asks nothing.
+	r.Wipe(r.t)
+	r.Members[0].Start(r.t)
+	r.Members[0].WaitHealthy(r.t)
+	r.show("requorum repair --store plain --endpoints $ETCD $SPOOL", command.ExitRefused)
 }
 
 // unrecorded runs a line without a terminal, and returns its stdout.

@@ -74,7 +74,7 @@ func (c comparison) gatherFacts(ctx context.Context, plan *Plan, db *state.Datab
 	found.LaterHistory, found.Uncompared = c.history.laterHistory(c.src.Source), c.describeUncompared(compared)
 	found.Doubts = append(c.findStoredDoubts(ctx, known), known.doubt, c.describeSplit(known.forked), c.describeKept())
 	if c.isHostless {
-		found.Doubts = append(found.Doubts, "the old disks were not seen, and may be newer, so keep them")
+		found.Doubts = append(found.Doubts, "old data dirs may have newer writes, so keep any that you still have")
 	}
 	found.Unread = len(c.o.unreadable)
 	return found

@@ -376,7 +376,7 @@ func (x reporter) describeWatches() []string {
 	}
 	note := "watches were cancelled: restart clients that do not watch again"
 	if x.Commands.Hook == nil {
-		note += " (see " + application.HookName + ")"
+		note += " (setting: " + application.HookName + ")"
 	}
 	return []string{note}
 }

@@ -129,7 +129,7 @@ func TestCheckAfterFailedStart(t *testing.T) {
 	s.changeUnit(h, "unit", never)
 	s.revertDisk(h)
 	s.startAndFail(h)
-	if r := s.requorum("check"); !says(r, "panic: tocommit(") || !says(r, "do not start it") || says(r, "is whole") {
+	if r := s.requorum("check"); !says(r, "panic: tocommit(") || !says(r, "do not start it") || says(r, "is intact") {
 		t.Errorf("check must name the panic, and advise no start: %s", r)
 	}
 }

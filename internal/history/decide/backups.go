@@ -96,7 +96,7 @@ func findUnseenBackups(f Facts, r Request) (all []Finding) {
 			first, second = second, first
 		}
 		all = append(all, Finding{
-			What: fmt.Sprintf("backup %s was taken while %s was out of sight, so it may be of another history", second, first),
+			What: fmt.Sprintf("backup %s was taken while %s was unreachable, so it may be of another history", second, first),
 			Risk: "if the cluster was started empty or on old disks between them, each lacks data of the other; see: " +
 				r.mention(r.Command("diff", first.ID, second.ID)),
 			states: append(f.alternativeDisks(), f.ofBackup(*f.Stores.Latest), f.ofBackup(other)),

@@ -36,7 +36,7 @@ func (c *cluster) findStopped() []Cause {
 
 // start returns the cause whose remedy starts members. loses is the object of this verb.
 func (c *cluster) start(members []string, loses string) Cause {
-	what := "etcd is stopped on " + list(members) + ", and the data is whole"
+	what := "etcd is stopped on " + list(members) + ", and the data is intact"
 	ends := c.lastEnds()
 	for _, name := range members {
 		if ends[name] != "" {
@@ -188,7 +188,11 @@ func (c *cluster) describeOtherWrites(v voter, what string) Cause {
 // judgeData returns why a member must not start on its data. kind is "" if no reason is known.
 func (c *cluster) judgeData(v voter) (kind Kind, what string) {
 	if v.standing == lost {
-		return DataLost, v.Name + " has lost its data"
+		what = v.Name + " has lost its data"
+		if len(c.Members) == 1 { // its name is often "default", like that of a cluster
+			what = "member " + what
+		}
+		return DataLost, what
 	}
 	if why := c.describeUnfit(v); why != "" {
 		return DataUnfit, v.Name + " must not start: " + why

@@ -45,7 +45,7 @@ func (c *cluster) findDelayedRestarts() *Cause {
 	}
 
 	return &Cause{Kind: AwaitsRestart, Members: names,
-		What:      "etcd has ended on " + list(names) + ", and its service delays the restart; the data is whole",
+		What:      "etcd has ended on " + list(names) + ", and its service delays the restart; the data is intact",
 		Otherwise: c.byHand("wait, or end the delay there: stop etcd's unit, or for a static pod restart the kubelet")}
 }
 

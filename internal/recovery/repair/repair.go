@@ -16,6 +16,8 @@ type Repair struct {
 	Gone []string // see [diagnosis.Facts]
 	From string   // the source if a restore is needed; can be empty
 	Plan bool     // nothing is changed, so the repair ends after its first remedy
+	// LacksHosts means that only a person can stop etcd for a restore, so that its condition is not asked.
+	LacksHosts bool
 
 	// Gather returns the present facts, without a login on the machines that are gone. The facts have what is known.
 	Gather func(context.Context, Known) (diagnosis.Facts, error)
@@ -68,8 +70,13 @@ func (r Repair) Run(ctx context.Context) (result Result, err error) {
 		c, isConfirmed := result.Causes[next], true
 		tried[keyOf(c)] = true
 
-		r.Show(c)
 		hasCondition := c.Remedy.Condition != ""
+		if hasCondition && r.LacksHosts && c.Remedy.Action == diagnosis.Restore {
+			result.Unanswered = true
+			continue
+		}
+
+		r.Show(c)
 		if hasCondition {
 			isConfirmed, err = r.Ask(ctx, c.Remedy.Condition)
 		}

@@ -37,6 +37,8 @@ func (r *Request) UseLastValues(ctx context.Context, f *state.Finder, client *cl
 		if last, isStored := values[key]; isStored {
 			r.Missing = append(r.Missing, MissingKey{key, last})
 			r.Ranges = slices.DeleteFunc(r.Ranges, func(keys dbfile.KeyRange) bool { return keys == dbfile.OneKey(key) })
+		} else {
+			r.Unknown = append(r.Unknown, key)
 		}
 	}
 

@@ -33,6 +33,7 @@ type Request struct {
 	Point            state.Point
 	Ranges           []dbfile.KeyRange // may overlap
 	Missing          []MissingKey      // have their own states instead of Point
+	Unknown          []string          // named keys that the cluster lacks, and of which no value was found
 	Overwrite, Exact bool              // see [Rules]
 	// Undo resets the keys of a partial database that still are as restore-keys wrote them.
 	Undo       bool

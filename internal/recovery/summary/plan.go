@@ -108,6 +108,10 @@ func (w *Writer) describeSource(p restore.Plan) string {
 // describeCluster writes what is replaced, unless the run has begun to change that.
 func (w *Writer) describeCluster(p restore.Plan) {
 	members, disks := join(memberNames(p)), slices.Sorted(maps.Keys(p.Disks))
+	if len(p.Members) == 1 && p.Elsewhere == "" {
+		members = "member " + members
+	}
+
 	switch {
 	case w.resumes:
 		w.line("  This continues run %s of %s.", p.Run, Moment(p.Started, w.Now))

@@ -97,7 +97,7 @@ func PrintBackup(a *cli.App, result backup.Result, err error) error {
 		if m.Sealed() {
 			sealed = "encrypted"
 		}
-		fmt.Fprintf(a.Prose(a.Out), "%s: backup %s at revision %d: %s, %s in %s, %s\n", m.Cluster, m.ID, m.Revision,
+		fmt.Fprintf(a.Prose(a.Out), "%s: backup %s at revision %d: %s, %s in store %s, %s\n", m.Cluster, m.ID, m.Revision,
 			summary.Keys(m.Keys), catalog.Size(storedBytes(m)), strings.Join(result.Stores, ", "), sealed)
 		return err
 	}

@@ -215,7 +215,7 @@ func (r *keysRun) show(ctx context.Context, plan keysPlan, d writeDecision) erro
 		}
 	}
 
-	usesNewestBackup := r.flags.chooseSource().isDefault() && len(plan.request.Ranges) > 0
+	usesNewestBackup := r.flags.chooseSource().isDefault() && len(plan.request.Ranges) > len(plan.request.Unknown)
 	if usesNewestBackup {
 		correct := func(ref string) advice.Choice { return offerCorrection(r.flags, d, ref) }
 		offerBetterState(ctx, r.target, r.finder, r.repo, plan.request, correct)
@@ -231,7 +231,7 @@ func (r *keysRun) noteUnknownKeys(ctx context.Context, point state.Point) error 
 		case err != nil:
 			return err
 		case first == "":
-			r.target.PrintNote("warning: that state has no key %s", state.ShowKey(key))
+			r.target.PrintNote("warning: that state has no key %s; is it spelled right?", state.ShowKey(key))
 		case first != key:
 			r.target.PrintNote("warning: that state has no key %s; for the keys that begin with it, give --prefix",
 				state.ShowKey(key))
@@ -326,7 +326,7 @@ func confirmWrites(ctx context.Context, t *wiring.Target, d writeDecision) error
 	case showOnly:
 		t.PrintNote("would write %s", keys)
 	case writeIfConfirmed:
-		t.PrintNote("This writes %s into the running cluster %s.", keys, t.Cluster.Name)
+		t.PrintNote("This changes %s in the running cluster %s.", keys, t.Cluster.Name)
 		confirmed, err := t.AskName(ctx)
 		if err != nil || !confirmed {
 			return errors.Join(err, errors.New("not confirmed: nothing was written"))

@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/monitor/health"
@@ -120,10 +121,19 @@ func completeAdvice(t *wiring.Target, problems []check.Entry) {
 			p.Offer = advice.Of(first.After("go to the machine that has the configuration"))
 			p.Brief = p.Offer
 		} else {
-			p.Offer, p.Brief = p.Offer.Map(t.WithSource), p.Brief.Map(t.WithSource)
+			p.Offer, p.Brief = offerByFlags(t, p.Offer), offerByFlags(t, p.Brief)
 		}
 		p.Advice = p.Offer.Sentence()
 	}
+}
+
+// offerByFlags returns an offer whose commands need neither a configuration nor the hosts.
+func offerByFlags(t *wiring.Target, o *advice.Offer) *advice.Offer {
+	var choices []advice.Choice
+	for _, c := range o.Choices {
+		choices = append(choices, decide.WithoutHosts(c))
+	}
+	return advice.Of(choices...).Map(t.WithSource)
 }
 
 // showPreview prints what is known so far, beside the progress. The advice comes with the result.
@@ -134,7 +144,8 @@ func showPreview(a *cli.App, p check.Preview, wait time.Duration) {
 		return
 	}
 
-	a.Reporter.Say("So far: %s, %s, %s", members, describeBackups(p.Result), catalog.Count(len(p.Problems), "problem"))
+	a.Reporter.Say("So far: %s, %s, %s", members, describeBackups(a, p.Result),
+		catalog.Count(len(p.Problems), "problem"))
 	for _, found := range p.Problems {
 		a.Reporter.Say("  %s: %s", found.Severity, found.What)
 	}
@@ -142,7 +153,7 @@ func showPreview(a *cli.App, p check.Preview, wait time.Duration) {
 }
 
 // describeBackups returns the age of the last backup, and of the captured changes.
-func describeBackups(c *check.Result) string {
+func describeBackups(a *cli.App, c *check.Result) string {
 	last := "no backup"
 	if c.Unread {
 		last = "last backup not known"
@@ -152,6 +163,9 @@ func describeBackups(c *check.Result) string {
 	}
 	if c.Capture != nil {
 		what := "all stored"
+		if a.IsBriefScreen() {
+			what = "all changes saved"
+		}
 		if slices.ContainsFunc(c.Problems, func(p check.Entry) bool { return p.Name == health.Capture }) {
 			what = "changes stored until"
 		}
@@ -164,7 +178,7 @@ func describeBackups(c *check.Result) string {
 // and also names what was not checked.
 func showVerdict(a *cli.App, c *check.Result, hasTimer bool) {
 	line := fmt.Sprintf("%s: %s: %s, %s, %s", strings.ToUpper(cmp.Or(string(c.Worst()), "ok")), c.Cluster,
-		check.DescribeMembers(c.Members, c.Serving), describeBackups(c), catalog.Count(len(c.Problems), "problem"))
+		check.DescribeMembers(c.Members, c.Serving), describeBackups(a, c), catalog.Count(len(c.Problems), "problem"))
 	if a.IsBriefScreen() {
 		safetext.Linef(a.Prose(a.Out), "%s", line)
 		return

@@ -201,7 +201,7 @@ func (r *repairRun) finishEarly(failed error) error {
 func (r *repairRun) spellCause(c diagnosis.CauseReport) diagnosis.CauseReport {
 	choices := c.Choices()
 	for i := range choices {
-		if !r.Restorable() && r.Cluster.Distribution == "" {
+		if r.LacksHosts() {
 			choices[i] = decide.WithoutHosts(choices[i])
 		}
 		choices[i].Command = r.WithCarried(choices[i].Command)

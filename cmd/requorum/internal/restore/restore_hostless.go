@@ -119,7 +119,8 @@ func (c hostlessCall) begin(ctx context.Context) error {
 			return c.confirm(ctx, t, plan, q)
 		},
 	})
-	if needsBackups := !strings.HasPrefix(c.flags.From, "file:"); needsBackups {
+	needsBackups := !strings.HasPrefix(c.flags.From, "file:") && c.flags.From != restore.FromEmpty
+	if needsBackups {
 		err = wiring.AskForKeyFirst(ctx, t, err)
 	}
 

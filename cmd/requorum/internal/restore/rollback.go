@@ -21,7 +21,9 @@ func NewRollbackCommand(env *wiring.Env) *cobra.Command {
 Otherwise it restores the cluster from the old data dirs, and refuses (exit code 14) if clients have written
 since. Of an unfinished replace-member, it removes the learner.
 
-If there is nothing to undo, the exit code is 10. To undo a rollback, give its RUN.`,
+If there is nothing to undo, the exit code is 10. To undo a rollback, give its RUN.
+
+It needs a configuration. To undo restore --data-dir, stop etcd, and put the old data dir back.`,
 		Args: env.ClusterAndOptional,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runRollback(cmd.Context(), env, args[0], strings.Join(args[1:], ""), f)

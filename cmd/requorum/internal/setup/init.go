@@ -198,7 +198,12 @@ func finishInit(ctx context.Context, env *wiring.Env, d setup.Draft, f initFlags
 			return err
 		}
 		noteOtherBackups(ctx, env, d.Cluster, f.Stores)
-		env.PrintNote("etcd does not serve here, so there is no backup yet. Next: %srepair %s", env.CommandPrefix(),
+
+		next := "Next:"
+		if !d.Complete() && d.Distribution() == "" {
+			next = "Complete the members in " + env.ConfigFile + ", as its comment says. Then:"
+		}
+		env.PrintNote("etcd does not serve here, so no backup was taken. %s %srepair %s", next, env.CommandPrefix(),
 			d.Cluster)
 		if f.cron || setup.ServiceFor(env.ConfigFile) != nil {
 			env.PrintNote("Afterwards: %s", repeatInit(env.App, d.Cluster, f))

@@ -177,6 +177,9 @@ func CommonName(c *tls.Config) string {
 // Restorable reports whether the configuration has the cluster's members.
 func (t *Target) Restorable() bool { return len(t.Cluster.Members) > 0 }
 
+// LacksHosts reports whether a restore of the cluster needs --data-dir.
+func (t *Target) LacksHosts() bool { return !t.Restorable() && t.Cluster.Distribution == "" }
+
 // Prefixes returns configured prefixes as strings.
 func Prefixes(keys []config.KeyPrefix) []string {
 	all := make([]string, 0, len(keys))
