@@ -94,7 +94,8 @@ $(DIST)_%.rpm: $(STAGE)/%/usr $(NFPM) | dist
 	$(PACK)
 
 # The image has the program and the roots of trust, nothing else. The spool contains whole databases in plain text:
-# mount a disk at /var/lib/requorum, never memory.
+# mount a disk at /var/lib/requorum, never memory. Other users may pass through that directory to a spool of their own,
+# as the chart does with kubeadm.
 $(DIST)_%.oci.tar: export SOURCE_DATE_EPOC = $(SOURCE_DATE_EPOCH)# as regctl spells it
 $(DIST)_%.oci.tar: DIR = $(STAGE)/$*/image
 $(DIST)_%.oci.tar: $(STAGE)/requorum-linux-% $(REGCTL) | dist
@@ -104,7 +105,8 @@ $(DIST)_%.oci.tar: $(STAGE)/requorum-linux-% $(REGCTL) | dist
 	cp $< $(DIR)/requorum
 	export LC_ALL=C; awk 1 $(CERTS) >$(DIR)/etc/ssl/certs/ca-certificates.crt
 	$(TAR) $(AS_ROOT) -cf $(DIR)/layer.tar -C $(DIR) --exclude var/lib/requorum etc requorum var
-	$(TAR) --owner=65532 --group=65532 --mode=u=rwx,go=,a-s -rf $(DIR)/layer.tar -C $(DIR) var/lib/requorum
+	$(TAR) --owner=65532 --group=65532 --mode=u=rwx,go=x,a-s -rf $(DIR)/layer.tar -C $(DIR) --no-recursion var/lib/requorum
+	$(TAR) --owner=65532 --group=65532 --mode=u=rwx,go=,a-s -rf $(DIR)/layer.tar -C $(DIR) var/lib/requorum/spool
 	$(REGCTL) image create ocidir://$(DIR)/oci:latest --platform linux/$* --created $(CREATED) \
 	  --label org.opencontainers.image.version=$(VERSION) --label org.opencontainers.image.revision=$(COMMIT)
 	$(REGCTL) image mod ocidir://$(DIR)/oci:latest --replace --layer-add tar=$(DIR)/layer.tar \

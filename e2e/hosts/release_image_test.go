@@ -30,7 +30,8 @@ func TestReleaseImageContents(t *testing.T) {
 			t.Errorf("the image for %s has no roots of trust", arch)
 		}
 		for path, want := range map[string]string{roots: "0:0 644", "/var/lib": "0:0 755",
-			"/var/lib/requorum": "65532:65532 700", "/var/lib/requorum/spool": "65532:65532 700"} {
+			"/var/lib/requorum":       "65532:65532 711", // with kubeadm, the chart runs it as root without capabilities
+			"/var/lib/requorum/spool": "65532:65532 700"} {
 			if got := must(t, "stat", "--printf=%u:%g %a", root+path); got != want {
 				t.Errorf("%s has the owner and mode %s, want %s", path, got, want)
 			}

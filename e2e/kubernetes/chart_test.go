@@ -31,7 +31,7 @@ func needHelm(t *testing.T) string {
 func discovery() map[string]string {
 	answers := map[string]string{"/version": `{gitVersion: v1.34.0, major: "1", minor: "34"}`, "/api": "versions: [v1]"}
 	var groups []string
-	for version, kinds := range map[string]string{"v1": "Pod ConfigMap ServiceAccount", "batch/v1": "CronJob",
+	for version, kinds := range map[string]string{"v1": "Pod ConfigMap Secret ServiceAccount", "batch/v1": "CronJob",
 		"apps/v1": "StatefulSet Deployment", "policy/v1": "PodDisruptionBudget",
 		"rbac.authorization.k8s.io/v1": "Role RoleBinding", "networking.k8s.io/v1": "NetworkPolicy"} {
 		list, path := "groupVersion: "+version+"\nresources:", "/api/v1"
@@ -51,7 +51,12 @@ func discovery() map[string]string {
 // render renders the chart for the StatefulSet db/etcd, whose pods have this spec.
 func render(t *testing.T, pod, values string, flags ...string) command.Result {
 	t.Helper()
-	answers := discovery()
+	return renderIn(t, discovery(), pod, values, flags...)
+}
+
+// renderIn is render with further answers of the API server.
+func renderIn(t *testing.T, answers map[string]string, pod, values string, flags ...string) command.Result {
+	t.Helper()
 	answers["/apis/apps/v1/namespaces/db/statefulsets/etcd"] = `{apiVersion: apps/v1, kind: StatefulSet,
 		metadata: {name: etcd}, spec: {replicas: 2, serviceName: peers, template: {spec: {` + pod + `}}}}`
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -104,6 +109,19 @@ func TestChartFindsTheLogin(t *testing.T) {
 		render(t, c.pod, "unencrypted=true"+c.values).Exits(t, c.code, c.want...)
 	}
 	mustLack(t, render(t, plainPod, "unencrypted=true"), "password")
+}
+
+// With --wait, a pod that lacks a Secret would only end in a timeout, after the working pod is gone.
+func TestChartNamesAMissingSecret(t *testing.T) {
+	answers := discovery()
+	answers["/api/v1/namespaces/db/configmaps/kube-root-ca.crt"] = "{apiVersion: v1, kind: ConfigMap}"
+	answers["/api/v1/namespaces/db/secrets/keys"] = "{apiVersion: v1, kind: Secret, data: {requorum.key: a2V5}}"
+	with := func(values string) command.Result { return renderIn(t, answers, plainPod, "unencrypted=true,"+values) }
+
+	with("identitySecret=keys,environmentSecret=keys").Exits(t, command.ExitOK)
+	with("etcd.tlsSecret=typo").Exits(t, 1, "etcd.tlsSecret: there is no Secret typo")
+	with("environmentSecret=later,checkStore=false").Exits(t, command.ExitOK)
+	with("signingSecret=keys,signers={"+signer+"}").Exits(t, 1, "has no key requorum-signing.key")
 }
 
 func TestChartSignsAndDrills(t *testing.T) {

@@ -39,8 +39,8 @@ storeClaim: "" # a PersistentVolumeClaim, best on other disks than etcd's
 #   environmentSecret: bucket
 storeCASecret: "" # with ca.crt, if the store's certificate is from your own CA
 
-# An install or upgrade fails if the store accepts no backup. A Job tests that. Switch it off if storeClaim is
-# ReadWriteOncePod, or if a service mesh keeps Jobs from ending.
+# An install or upgrade fails if a Secret is missing, or if a Job finds that the store accepts no backup. Switch it off
+# if storeClaim is ReadWriteOncePod, or if a service mesh keeps Jobs from ending.
 checkStore: true
 
 # One of recipients and unencrypted.

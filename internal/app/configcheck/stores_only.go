@@ -13,9 +13,10 @@ func ProbeStores(ctx context.Context, cfg *config.Config) config.Problems {
 	return Options{Warn: ignore, Say: ignore}.probeStores(ctx, cfg)
 }
 
-// RequireStores is like [ProbeStores], but credentials for another job than backups are a problem too.
+// RequireStores is like [ProbeStores], but credentials for another job than backups are a problem too. So is a
+// spool that cannot be used, because every backup passes through it.
 func RequireStores(ctx context.Context, cfg *config.Config, warn func(format string, args ...any)) config.Problems {
-	return Options{Warn: warn, needsBackups: true}.probeStores(ctx, cfg)
+	return append(Options{Warn: warn, needsBackups: true}.probeStores(ctx, cfg), probeSpool(cfg)...)
 }
 
 func (o Options) probeStores(ctx context.Context, cfg *config.Config) config.Problems {

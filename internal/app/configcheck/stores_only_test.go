@@ -31,6 +31,7 @@ func TestRequireStoresRejectsAnotherRole(t *testing.T) {
 
 	cfg, err := config.Parse("requorum.yaml", fmt.Appendf(nil, `
 clusters: {dcs: {endpoints: [%[1]q], stores: [main]}}
+spool_dir: /dev/null/spool
 stores:
   main: {s3: {bucket: b, region: r, endpoint: %[1]q, path_style: true, access_key: dummy, secret_key: dummy}}`,
 		bucket.URL), os.LookupEnv)
@@ -41,7 +42,9 @@ stores:
 	if problems := ProbeStores(t.Context(), cfg); len(problems) > 0 {
 		t.Errorf("the role cannot do its own job: %v", problems)
 	}
-	if problems := RequireStores(t.Context(), cfg, t.Logf); !problems.Within("stores.main") {
-		t.Errorf("the role passes for backups: %v", problems)
+
+	problems := RequireStores(t.Context(), cfg, t.Logf)
+	if !problems.Within("stores.main") || !problems.Within("spool_dir") {
+		t.Errorf("the role or the spool passes for backups: %v", problems)
 	}
 }

@@ -27,7 +27,7 @@
   {{- end }}
 {{- end }}
 {{- if not $all }}
-  {{- fail "no etcd was found: set statefulSet to one with replicas in the namespace of the release, or kubeadm; helm template and Argo CD also need etcd.endpoints" }}
+  {{- fail "no etcd was found: set statefulSet to one in the namespace of the release, or kubeadm; helm template, Argo CD and an etcd without pods also need etcd.endpoints" }}
 {{- end }}
 {{- toJson $all }}
 {{- end }}

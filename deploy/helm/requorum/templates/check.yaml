@@ -1,5 +1,6 @@
 {{- /* A release that reuses values without checkStore gets no hook, because its image can lack the flag. */}}
 {{- if and (include "requorum.enabled" .) .Values.checkStore -}}
+{{- include "requorum.requireSecrets" . -}}
 # It fails the release if the store accepts no backup. It does not ask etcd, so that the chart installs in an outage.
 apiVersion: batch/v1
 kind: Job
