@@ -138,7 +138,7 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 	wiring.SayAsking(r.Target)
 	wiring.AskAhead(ctx, r.Target)
 	result, err := repair.Repair{
-		Gone: r.gone, From: r.from, Plan: r.plan, LacksHosts: r.LacksHosts(),
+		Gone: r.gone, From: r.from, Plan: r.plan, LacksHosts: wiring.LacksHosts(r.Target),
 		Gather: r.gather, Show: r.showRemedy, Ask: r.askWhether, CheckGone: r.CheckGone, Apply: r.apply,
 		Wait: func(ctx context.Context) error { return clock.Sleep(ctx, 2*time.Second) },
 	}.Run(ctx)

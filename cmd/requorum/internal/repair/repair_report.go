@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/diagnosis"
@@ -201,7 +202,7 @@ func (r *repairRun) finishEarly(failed error) error {
 func (r *repairRun) spellCause(c diagnosis.CauseReport) diagnosis.CauseReport {
 	choices := c.Choices()
 	for i := range choices {
-		if r.LacksHosts() {
+		if wiring.LacksHosts(r.Target) {
 			choices[i] = decide.WithoutHosts(choices[i])
 		}
 		choices[i].Command = r.WithCarried(choices[i].Command)

@@ -178,7 +178,7 @@ func CommonName(c *tls.Config) string {
 func (t *Target) Restorable() bool { return len(t.Cluster.Members) > 0 }
 
 // LacksHosts reports whether a restore of the cluster needs --data-dir.
-func (t *Target) LacksHosts() bool { return !t.Restorable() && t.Cluster.Distribution == "" }
+func LacksHosts(t *Target) bool { return !t.Restorable() && t.Cluster.Distribution == "" }
 
 // Prefixes returns configured prefixes as strings.
 func Prefixes(keys []config.KeyPrefix) []string {
