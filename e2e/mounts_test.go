@@ -44,7 +44,7 @@ func TestHungMount(t *testing.T) {
 ends 3 backup & backup=$!
 ends 3 status --wait 0 & status=$!
 ends 2 config check; wait $backup; wait $status
-has backup "waiting for the file system of $PWD/mnt/far"; has backup "in store2, not encrypted"
+has backup "waiting for the file system of $PWD/mnt/far"; has backup "in store store2,"
 for said in backup status config; do has $said "$silent"; done
 head -1 status | grep ^UNKNOWN`).Exits(t, command.ExitOK)
 }
@@ -62,8 +62,8 @@ func TestMountHangsDuringUpload(t *testing.T) {
 	t.Parallel()
 	besideShare(t, `echo hang-write >faults
 REQUORUM_DETAIL= requorum backup >backup 2>&1 & backup=$!
-for i in $(seq 1200); do has backup "in store2, not encrypted" && break; sleep .1; done
-cat backup; has backup "in store2, not encrypted"; has backup "$silent"
+for i in $(seq 1200); do has backup "in store store2," && break; sleep .1; done
+cat backup; has backup "in store store2,"; has backup "$silent"
 rm faults; wait $backup || test $? = 3; ends 0 backup; ends 0 verify`).Exits(t, command.ExitOK)
 }
 
@@ -120,12 +120,12 @@ test $code = 0; test ! -s mailed; has discarded "waiting for the file system"`).
 func TestSlowMount(t *testing.T) {
 	need.Tier(t, need.Nightly)
 	t.Parallel()
-	besideShare(t, `echo slow >faults; ends 0 backup; has backup "in main, "`).Exits(t, command.ExitOK)
+	besideShare(t, `echo slow >faults; ends 0 backup; has backup "in stores main and"`).Exits(t, command.ExitOK)
 }
 
 func TestMountWithoutLinks(t *testing.T) {
 	t.Parallel()
-	besideShare(t, `echo no-links >faults; ends 0 backup; has backup "in main, "; ends 0 verify
+	besideShare(t, `echo no-links >faults; ends 0 backup; has backup "in stores main and"; ends 0 verify
 echo no-links no-rename >faults; ends 2 config check; has config "can neither link nor rename"
 test -z "$(find export -name '.probe-*')"`).Exits(t, command.ExitOK)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/recovery/summary"
+	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -97,8 +98,8 @@ func PrintBackup(a *cli.App, result backup.Result, err error) error {
 		if m.Sealed() {
 			sealed = "encrypted"
 		}
-		fmt.Fprintf(a.Prose(a.Out), "%s: backup %s at revision %d: %s, %s in store %s, %s\n", m.Cluster, m.ID, m.Revision,
-			summary.Keys(m.Keys), catalog.Size(storedBytes(m)), strings.Join(result.Stores, ", "), sealed)
+		fmt.Fprintf(a.Prose(a.Out), "%s: backup %s at revision %d: %s, %s in %s, %s\n", m.Cluster, m.ID, m.Revision,
+			summary.Keys(m.Keys), catalog.Size(storedBytes(m)), nameStores(result.Stores), sealed)
 		return err
 	}
 	if m.Sealed() {
@@ -108,6 +109,14 @@ func PrintBackup(a *cli.App, result backup.Result, err error) error {
 		catalog.Count(m.Keys, "key"),
 		catalog.Size(m.Data.Bytes), catalog.Size(storedBytes(m)), strings.Join(result.Stores, ", "), sealed)
 	return err
+}
+
+// nameStores returns "store main", or "stores main and far".
+func nameStores(names []string) string {
+	if len(names) == 1 {
+		return "store " + names[0]
+	}
+	return "stores " + setting.Join(names)
 }
 
 // storedBytes returns the size of all files of a backup in one store, as list shows it.
