@@ -60,9 +60,7 @@ func TestReturnDuringTheQuestion(t *testing.T) {
 		s.serves(t, s.etcd)
 		return name
 	}, "requorum", "repair")
-	if t.Log(r.Exits(t, command.ExitRefused)); !says(r, "has begun to serve meanwhile") {
-		t.Error("repair must lead back to its diagnosis")
-	}
+	t.Log(r.Exits(t, command.ExitRefused, "has begun to serve meanwhile"))
 
 	if r := s.requorum("repair"); strings.Contains(r.Stdout, "Repair: restore") {
 		t.Errorf("a cluster that has healed needs no restore: %s", r)
@@ -72,16 +70,32 @@ func TestReturnDuringTheQuestion(t *testing.T) {
 
 // Two members have lost only their logs, and wait for each other. The only whole disk lacks their last writes.
 func TestReturnWithDeletedLogs(t *testing.T) {
+	s := newSceneWithDeletedLogs(t)
+	s.shell(restartEtcd, s.all[:2]...)
+	s.expectRepairWithAllWrites()
+}
+
+// The stale member runs, so its revision is unknown. The others have lost their cluster id with their logs.
+func TestReturnOfStaleMemberBesideDeletedLogs(t *testing.T) {
+	s := newSceneWithDeletedLogs(t)
+	s.shell(restartEtcd, s.all[2])
+	s.expectRepairWithAllWrites()
+}
+
+// newSceneWithDeletedLogs returns a stopped cluster. Only its last member has a log, and lacks the last writes.
+func newSceneWithDeletedLogs(t *testing.T) *scene {
 	s := newUncapturedScene(t)
 	s.shell("systemctl stop etcd", s.all[2])
 	s.record("/app/newer/")
 	s.serves(t, s.client(t, s.hosts[:2]...))
 	s.shell("systemctl stop etcd; rm -r "+debianData+"/member/wal", s.all[:2]...)
-	s.shell(restartEtcd, s.all[:2]...)
+	return s
+}
 
+func (s *scene) expectRepairWithAllWrites() {
 	r := s.requorum("repair")
-	if t.Log(r); r.Code != command.ExitOK {
-		t.Fatal("one repair must find the newest database")
+	if s.t.Log(r); r.Code != command.ExitOK {
+		s.t.Fatal("one repair must find the newest database")
 	}
 	s.expectAllWrites()
 }

@@ -58,17 +58,18 @@ func (f Facts) alternativeDisks() (states []candidate) {
 // findOtherClusterID finds disks that are ahead of the newest backup, but not all of its cluster.
 func findOtherClusterID(f Facts, _ Request) []Finding {
 	ahead := f.disksAhead()
-	if len(ahead) == 0 {
+	ids := lineage.ClusterIDs(ahead)
+	if len(ids) == 0 {
 		return nil
 	}
-	id := ahead[0].Log.ClusterID
-	hasOtherID := func(d lineage.Disk) bool { return d.Log.ClusterID != "" && d.Log.ClusterID != id }
+
+	id := ids[0]
 	current, hasLine := catalog.Current(f.Stores.Lines)
 	found := Finding{Risk: lostHistoryRisk, states: f.ofDisks(ahead)}
 	switch {
-	case slices.ContainsFunc(ahead, hasOtherID):
+	case len(ids) > 1:
 		found.What = "members of more than one cluster have data here that may be newer than every backup:"
-	case hasLine && id != "" && id != current.ClusterID && !slices.Contains(f.Stores.Rebuilt, id):
+	case hasLine && id != current.ClusterID && !slices.Contains(f.Stores.Rebuilt, id):
 		found.What = fmt.Sprintf("the members' data is of another history (cluster id %s) than the newest backups "+
 			"(line %s, cluster id %s):", id, current.Line, current.ClusterID)
 	default:

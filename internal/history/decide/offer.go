@@ -56,8 +56,8 @@ func (f Facts) ofBackup(b lineage.Backup) candidate {
 }
 
 func (f Facts) ofDisk(d lineage.Disk) candidate {
-	c := candidate{flag: SurvivorFlag(d.Name), name: "the disk of " + d.Name, revision: d.LikelyRevision(f.Stores.Latest),
-		isUnfit: d.IsDamaged() || d.IsProvenBlank()}
+	c := candidate{flag: SurvivorFlag(d.Name), name: "the disk of " + d.Name,
+		revision: d.LikelyRevisionAmong(f.Disks, f.Stores.Latest), isUnfit: d.IsDamaged() || d.IsProvenBlank()}
 	if f.Comparison != nil && f.sourceIs(FromDisk) && f.Source.ID == d.Name {
 		c.revision = f.Source.Revision
 	}

@@ -342,7 +342,7 @@ func (c *cluster) describeLoss() Cause {
 	}
 	restore := c.rebuild()
 	if c.isBehindStores() {
-		found = append(found, "the best disk is older than what the stores have")
+		found = append(found, "the best intact disk is older than what the stores have")
 		restore = restore.losing("any writes that no store has")
 	} else if !c.hasEnoughWitnesses() {
 		without := c.votersWith(func(v voter) bool { return !v.isWitness() })

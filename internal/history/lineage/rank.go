@@ -61,6 +61,33 @@ func WithoutBlank(disks []Disk) []Disk {
 	return slices.DeleteFunc(slices.Clone(disks), Disk.IsProvenBlank)
 }
 
+// ClusterIDs returns the cluster ids that the disks show, each once. A disk without a readable log shows no id.
+func ClusterIDs(disks []Disk) (ids []string) {
+	for _, d := range disks {
+		if id := d.Log.ClusterID; id != "" && !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// LikelyRevisionAmong is [Disk.LikelyRevision], but a disk whose database was not read gets no more than a disk with a
+// later log of the same history. Its estimate counts log entries, and not each entry adds a revision.
+func (d Disk) LikelyRevisionAmong(all []Disk, b *Backup) int64 {
+	revision := d.LikelyRevision(b)
+	if d.Revision > 0 {
+		return revision
+	}
+
+	for _, o := range all {
+		isLater := o.SharesHistory(d) && o.Log.Compare(d.Log) > 0
+		if isLater && o.Passed == "" && o.Revision > 0 {
+			revision = min(revision, o.LikelyRevision(b))
+		}
+	}
+	return revision
+}
+
 // Votes counts the peers of a disk that have its contents, with itself, and those that have other contents.
 func (d Disk) Votes(all []Disk) (agree, differ int) {
 	isOther := func(a, b string) bool { return a != "" && b != "" && a != b }
@@ -167,8 +194,22 @@ func DescribeGap(ranked []Disk, voters int) string { return FindFewLogs(ranked, 
 func Table(disks []Disk) string {
 	var b strings.Builder
 	for _, d := range disks {
-		fmt.Fprintf(&b, "\n    %-12s term %d, index %d, revision %d or more, last written %s, cluster id %s; %s",
-			d.Name, d.Log.Term, d.Log.Index, d.Revision, Stamp(d.Log.Written), d.Log.ClusterID, d.Proof())
+		fmt.Fprintf(&b, "\n    %-12s %s; %s", d.Name, d.describePosition(), d.Proof())
 	}
 	return b.String()
+}
+
+// describePosition returns what is known of how far a disk has come.
+func (d Disk) describePosition() string {
+	text := fmt.Sprintf("term %d, index %d", d.Log.Term, d.Log.Index)
+	if d.Revision > 0 {
+		text += fmt.Sprintf(", revision %d or more", d.Revision)
+	}
+	if !d.Log.Written.IsZero() {
+		text += ", last written " + Stamp(d.Log.Written)
+	}
+	if d.Log.ClusterID != "" {
+		text += ", cluster id " + d.Log.ClusterID
+	}
+	return text
 }
