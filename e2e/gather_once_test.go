@@ -9,7 +9,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
@@ -43,7 +42,7 @@ func (s *site) countListings() (take func() map[string]int) {
 // The check, the diagnosis and the plan of a repair share their listings, and all steps of a command their login.
 func TestGatherOnce(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, s3: true})
+	s := newSite(t, siteOptions{s3: true})
 	s.put(1, 3)
 	s.EnableAuth(t, "secret")
 	s.cluster = "    username: root\n    password_file: " + s.file("password", "secret\n")
@@ -53,7 +52,7 @@ func TestGatherOnce(t *testing.T) {
 	for _, args := range [][]string{{"backup", "dcs"}, {"config", "check"}, {"repair", "dcs"}} {
 		before := countLogins(t, s.endpoints)
 		s.run(args...).Exits(t, command.ExitOK)
-		if logins := countLogins(t, s.endpoints) - before; logins != 1 {
+		if logins := countLogins(t, s.endpoints) - before; logins != len(s.endpoints) {
 			t.Errorf("%v: %d logins", args, logins)
 		}
 	}
@@ -69,7 +68,7 @@ func TestGatherOnce(t *testing.T) {
 	if listed := takeListings(); listed["snapshots"] < 2 {
 		t.Errorf("the checks after the question must list the backups again: %v", listed)
 	}
-	if logins := countLogins(t, s.endpoints); logins != 1 {
-		t.Errorf("%d logins on the restored member", logins)
+	if logins := countLogins(t, s.endpoints); logins != len(s.endpoints) {
+		t.Errorf("%d logins on the restored members", logins)
 	}
 }

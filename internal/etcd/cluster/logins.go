@@ -56,22 +56,51 @@ func (all *logins) authenticate(ctx context.Context, c *Client, e *endpoint) err
 	found, _ := all.byAccount.LoadOrStore(c.accountAt(e), &login{turn: make(chan struct{}, 1)})
 	shared := found.(*login)
 
+	// The login outlasts a request that is cancelled, as when another member has answered first. It ends at the
+	// request's deadline, or with the connection.
+	result := make(chan error, 1)
+	go func() {
+		ctx, cancel := keepOnlyDeadline(ctx)
+		defer cancel()
+		result <- shared.use(ctx, c, e)
+	}()
+
 	select {
-	case shared.turn <- struct{}{}:
-		defer func() { <-shared.turn }()
+	case err := <-result:
+		return err
 	case <-ctx.Done():
 		return c.logIn(ctx, e) // it fails at once, like any login without an answer
+	}
+}
+
+// keepOnlyDeadline returns a context that ends at the deadline of ctx, but not when ctx is cancelled.
+func keepOnlyDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
+	detached := context.WithoutCancel(ctx)
+	if deadline, ok := ctx.Deadline(); ok {
+		return context.WithDeadline(detached, deadline)
+	}
+	return context.WithCancel(detached)
+}
+
+// use gives e the token. If there is none yet, it logs in, while other requests wait for that.
+func (l *login) use(ctx context.Context, c *Client, e *endpoint) error {
+	select {
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
+	case <-ctx.Done():
+		return c.logIn(ctx, e)
 	}
 
 	switch {
 	case e.token.isSet(): // by another request of this client
 		return nil
-	case shared.token != "":
-		e.token.set(shared.token)
+	case l.token != "":
+		e.token.set(l.token)
 		return nil
 	}
+
 	err := c.logIn(ctx, e)
-	shared.token = e.token.get()
+	l.token = e.token.get()
 	return err
 }
 

@@ -27,11 +27,16 @@ type countingMember struct {
 	pb.UnimplementedKVServer
 	logins atomic.Int64
 	isGone atomic.Bool
+	// cancel is called in the next login, if it is set.
+	cancel atomic.Pointer[context.CancelFunc]
 }
 
 func (m *countingMember) Authenticate(_ context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
 	if r.Password != "secret" {
 		return nil, rpctypes.ErrGRPCAuthFailed
+	}
+	if cancel := m.cancel.Swap(nil); cancel != nil {
+		(*cancel)()
 	}
 	return &pb.AuthenticateResponse{Token: fmt.Sprint(m.logins.Add(1))}, nil
 }
@@ -54,9 +59,12 @@ func TestSharedLogins(t *testing.T) {
 	defer server.Stop()
 
 	ctx := cluster.WithSharedLogins(t.Context())
+	options := func(password string) cluster.Options {
+		return cluster.Options{Endpoints: []string{listener.Addr().String()}, Username: "root", Password: password,
+			DialTimeout: time.Minute}
+	}
 	read := func(password string) error {
-		c, err := cluster.Dial(cluster.Options{Endpoints: []string{listener.Addr().String()}, Username: "root",
-			Password: password, DialTimeout: time.Minute})
+		c, err := cluster.Dial(options(password))
 		if err != nil {
 			return err
 		}
@@ -106,6 +114,21 @@ func TestSharedLogins(t *testing.T) {
 	}
 	member.isGone.Store(false)
 	expectLogins("after a request without an answer", 1)
+
+	cluster.ForgetLogins(ctx)
+	c, err := cluster.Dial(options("secret"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+
+	before := member.logins.Load()
+	cancelled, cancel := context.WithCancel(ctx)
+	member.cancel.Store(&cancel)
+	_, _ = c.Get(cancelled, "/") // only its login matters
+	if err := read("secret"); err != nil || member.logins.Load() != before+1 {
+		t.Errorf("after a cancelled request: %d logins, want 1; %v", member.logins.Load()-before, err)
+	}
 
 	ctx = cluster.WithoutSharedLogins(ctx)
 	expectLogins("in the service", 1)
