@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/internal/etcdtest/need"
 )
@@ -33,10 +34,41 @@ func TestStatusBeforeRenewals(t *testing.T) {
 	}
 
 	// No client ever registers, so the verdict would take an hour.
-	terminal := command.Start(t, command.Options{Dir: s.dir, Env: []string{"REQUORUM_DETAIL="}}, "script", "-qec",
-		"stty cols 120; exec "+program+" status dcs --wait 1h", "/dev/null")
+	terminal := s.startOnTerminal("status dcs --wait 1h")
 	terminal.WaitStdout(t, "So far: 3 of 3 members healthy, no backup")
 	terminal.WaitStdout(t, "Watching the clients")
+}
+
+// A silent member delays the verdict, but not the first fact.
+func TestStatusBesideSilentMember(t *testing.T) {
+	t.Parallel()
+	need.Programs(t, "script")
+	s := newSite(t, siteOptions{})
+	s.Members[2].Pause(t)
+
+	s.startOnTerminal("status dcs").WaitStdout(t, "of 3 etcd endpoints have answered as healthy")
+}
+
+// The verdict describes the members at its own time, and not before the wait for clients.
+func TestStatusLosesMemberDuringWait(t *testing.T) {
+	t.Parallel()
+	need.Programs(t, "script")
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.cluster = "    agents: [{leased: {prefix: /app/, count: 1}}]\n"
+	s.configure()
+
+	status := s.startOnTerminal("status dcs --wait 10s")
+	status.WaitStdout(t, "Watching the clients")
+	s.Members[0].Kill(t)
+
+	if r := status.Wait(t); !strings.Contains(r.Stdout, "CRITICAL: dcs: 0 of 1") {
+		t.Errorf("the verdict counts a stopped member: %s", r)
+	}
+}
+
+func (s *site) startOnTerminal(arguments string) *command.Command {
+	return command.Start(s.t, command.Options{Dir: s.dir, Env: []string{"REQUORUM_DETAIL=", "NO_COLOR=1"}}, "script",
+		"-qec", "stty cols 120; exec "+program+" "+arguments, "/dev/null")
 }
 
 // countLogins returns how many logins the members have accepted.

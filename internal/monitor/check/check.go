@@ -56,15 +56,8 @@ type Target struct {
 	Settles    bool // missed writes that the cluster has are recorded as present; otherwise nothing is written
 	// Repair adds what only a repair knows to the facts. With it, the hosts are also read while no member is stopped.
 	Repair func(*diagnosis.Facts)
-	// Preview gets what is known before a step that can take long. It can be nil.
-	Preview func(Preview)
-}
-
-// A Preview is what a check knows so far. It has no verdict.
-type Preview struct {
-	*Result // with the members; if AwaitsAgents, with all but the agents
-	// AwaitsAgents reports that only the renewals of the agents are missing.
-	AwaitsAgents bool
+	// Preview gets all that is known before the agents are watched. It can be nil.
+	Preview func(*Result)
 }
 
 // previewAgents passes all that was found to Preview. It leaves c as it is.
@@ -75,13 +68,25 @@ func (t Target) previewAgents(c *Result) {
 	early := *c
 	early.found, early.Problems = slices.Clone(c.found), nil
 	early.finish(t.Command)
-	t.Preview(Preview{Result: &early, AwaitsAgents: true})
+	t.Preview(&early)
 }
 
 // Run checks members, backups and agents. It watches the agents for at most wait; 0 leaves them out. The only error is
 // that of ctx.
 func Run(ctx context.Context, t Target, wait time.Duration) (*Result, error) {
-	ctx = cache.GatherOnce(cluster.WithSharedLogins(ctx), time.Now())
+	ctx = cluster.WithSharedLogins(ctx)
+	c, hasWatched := t.checkOnce(ctx, wait)
+
+	// The agents take long, and a verdict must not count a member that has failed meanwhile.
+	if hasWatched && t.hasLostMember(ctx, c) {
+		c, _ = t.checkOnce(ctx, wait)
+	}
+	return c, context.Cause(ctx)
+}
+
+// checkOnce gathers each fact once. It reports whether it has watched the agents.
+func (t Target) checkOnce(ctx context.Context, wait time.Duration) (_ *Result, hasWatched bool) {
+	ctx = cache.GatherOnce(ctx, time.Now())
 	c := &Result{Cluster: t.Name, Serving: health.ServingUnknown, Members: []Member{}, Agents: []agents.Verdict{},
 		Problems: []Entry{}}
 	c.Facts.Cluster = t.Name
@@ -99,6 +104,7 @@ func Run(ctx context.Context, t Target, wait time.Duration) (*Result, error) {
 	case serving:
 		t.previewAgents(c)
 		t.checkAgents(ctx, c, wait)
+		hasWatched = true
 	default:
 		c.add(health.NewFinding(problem.Unknown, health.Agents,
 			"clients cannot be checked while no member is healthy", ""))
@@ -108,5 +114,5 @@ func Run(ctx context.Context, t Target, wait time.Duration) (*Result, error) {
 		AddFirstStep(c.found, configured)
 	}
 	c.finish(t.Command)
-	return c, context.Cause(ctx)
+	return c, hasWatched
 }

@@ -54,9 +54,6 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 		return false // interrupted
 	}
 
-	if t.Preview != nil && o.Healthy < o.Voters { // the causes can take long to find
-		t.Preview(Preview{Result: &Result{Members: listMembers(o), Serving: o.Serving()}})
-	}
 	isStopped := func(m health.Member) bool { return m.Proves == cluster.AnswerNothingListens }
 	if t.Repair == nil && (o.Serving() != health.ServingYes || slices.ContainsFunc(o.Members, isStopped)) {
 		c.hosts = t.askHosts(ctx)
@@ -81,6 +78,25 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 		c.addUnseen(fmt.Sprintf("%d of %d voting members", n, o.Voters), ", which listen only on their own machines")
 	}
 	return o.Healthy > 0
+}
+
+// hasLostMember reports whether a member that the check has found healthy no longer is.
+func (t Target) hasLostMember(ctx context.Context, c *Result) bool {
+	var endpoints []string
+	for _, m := range c.Members {
+		if m.Healthy {
+			endpoints = append(endpoints, m.Endpoint)
+		}
+	}
+
+	client, err := t.Connect(endpoints)
+	if err != nil {
+		return true
+	}
+	defer client.Close()
+
+	hasFailed := func(h cluster.MemberHealth) bool { return !h.OK }
+	return slices.ContainsFunc(client.Health(ctx), hasFailed) && ctx.Err() == nil
 }
 
 // runsOnlyWithoutLogs reports whether the hosts show that etcd runs, but only on members that have neither a raft log

@@ -65,20 +65,9 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 	if wait < 0 {
 		return cli.Usage("--wait %s: it cannot be negative", wait)
 	}
-	var preview func(check.Preview)
-	if cli.IsTerminal(safetext.Raw(env.Out)) { // a monitoring system reads the first line, also of both streams
-		wiring.SayAsking(t)
-		preview = func(p check.Preview) { showPreview(env.App, p, wait) }
-	} else {
-		ctx = notice.Without(ctx, notice.Waiting)
-	}
 	ctx, end := wiring.WaitOnce(ctx)
 	defer end()
-	wiring.AskAhead(ctx, t)
-	wiring.DetectCapture(ctx, t)
-	target := t.CheckTarget()
-	target.Preview = preview
-	c, err := check.Run(ctx, target, wait)
+	c, err := gatherCheck(ctx, t, wait)
 	if err != nil {
 		return err
 	}
@@ -100,6 +89,29 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 		return cli.CodeError{Code: code}
 	}
 	return nil
+}
+
+// gatherCheck runs the check. Only a terminal shows anything meanwhile, because a monitoring system reads the first
+// line, also of both streams.
+func gatherCheck(ctx context.Context, t *wiring.Target, wait time.Duration) (*check.Result, error) {
+	var preview func(*check.Result)
+	if cli.IsTerminal(safetext.Raw(t.Out)) {
+		wiring.SayAsking(t)
+		stop := previewEndpoints(ctx, t)
+		defer stop()
+		preview = func(c *check.Result) {
+			stop()
+			showPreview(t.App, c, wait)
+		}
+	} else {
+		ctx = notice.Without(ctx, notice.Waiting)
+	}
+
+	wiring.AskAhead(ctx, t)
+	wiring.DetectCapture(ctx, t)
+	target := t.CheckTarget()
+	target.Preview = preview
+	return check.Run(ctx, target, wait)
 }
 
 // completeAdvice gives the suggested commands the flags that describe the cluster, if there are any.
@@ -134,22 +146,6 @@ func offerByFlags(t *wiring.Target, o *advice.Offer) *advice.Offer {
 		choices = append(choices, decide.WithoutHosts(c))
 	}
 	return advice.Of(choices...).Map(t.WithSource)
-}
-
-// showPreview prints what is known so far, beside the progress. The advice comes with the result.
-func showPreview(a *cli.App, p check.Preview, wait time.Duration) {
-	members := check.DescribeMembers(p.Members, p.Serving)
-	if !p.AwaitsAgents {
-		a.Reporter.Say("So far: %s. Looking for the cause ...", members)
-		return
-	}
-
-	a.Reporter.Say("So far: %s, %s, %s", members, describeBackups(a, p.Result),
-		catalog.Count(len(p.Problems), "problem"))
-	for _, found := range p.Problems {
-		a.Reporter.Say("  %s: %s", found.Severity, found.What)
-	}
-	a.Reporter.Say("Watching the clients renew their leases, for up to %s (--wait) ...", wait)
 }
 
 // describeBackups returns the age of the last backup, and of the captured changes.
