@@ -48,7 +48,7 @@ func TestClusterReturnsDuringTheQuestion(t *testing.T) {
 			if failsAgain {
 				s.Kill(t)
 			}
-			answer().Exits(t, command.ExitRefused, "everything is put back", "--replace-healthy dcs")
+			answer().Exits(t, command.ExitRefused, "this run is undone", "--replace-healthy dcs")
 			if failsAgain {
 				s.restore()
 			}
@@ -463,7 +463,7 @@ func TestWriteDuringTheQuestionOfARollback(t *testing.T) {
 	answer := s.ask("rollback dcs") // that it brings the user back needs no flag
 	s.put(6, 6)
 	want := s.rows()
-	answer().Exits(t, command.ExitRefused, "everything is put back", "--discard-writes")
+	answer().Exits(t, command.ExitRefused, "this run is undone", "--discard-writes")
 	etcdtest.MustEqual(t, want, s.rows())
 	s.run("rollback", "dcs", "--yes", "--discard-writes").Exits(t, command.ExitOK)
 	etcdtest.MustEqual(t, before, unleased(s.rows()))

@@ -76,7 +76,7 @@ func TestRepairOfMembersThatWaitToJoin(t *testing.T) {
 	s.run("repair", "--plan").Exits(t, command.ExitOK, "the quorum is lost", "dcs was not changed")
 }
 
-// If etcd returns while the question waits, the last advice is a new diagnosis, and not a restore over that cluster.
+// If etcd returns while the question waits, the advice is a new diagnosis, and not a restore over that cluster.
 func TestRepairAfterEtcdHasReturned(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
@@ -94,8 +94,9 @@ func TestRepairAfterEtcdHasReturned(t *testing.T) {
 	}
 
 	r := repair.Wait(t).Exits(t, command.ExitRefused, "has begun to serve meanwhile")
-	if !strings.HasSuffix(r.Stdout, "requorum repair\n") {
-		t.Errorf("the last line must repeat the repair: %s", r)
+	_, offer, _ := strings.Cut(r.Stderr, "To continue:")
+	if !strings.HasSuffix(offer, "requorum repair\n") || strings.Contains(offer, "restore") {
+		t.Errorf("the only offer must repeat the repair: %s", r)
 	}
 }
 

@@ -352,7 +352,7 @@ func (x recheck) addDoubt(doubt string) {
 
 // putBack undoes a run that the old cluster has overtaken, and returns the refusal.
 func (x recheck) putBack(ctx context.Context, refusal overtakenError) (Report, error) {
-	x.Progress.Say("the plan is outdated, so everything is put back")
+	x.Progress.Say("the plan is outdated, so this run is undone")
 	report, err := executeRevert(ctx, x.parts, *x.plan, true, x.begun)
 	if err != nil && !errors.Is(err, ErrPartly) {
 		return report, fmt.Errorf("%s; then, putting everything back: %w", refusal.What, err)

@@ -40,7 +40,7 @@ func (w *Writer) Plan(p restore.Plan) {
 			}
 		}
 	case reverts(p):
-		w.line("Put the old data dirs of %s back, on %s", p.Cluster, join(memberNames(p)))
+		w.line("Return %s to its data dirs from before run %s, on %s", p.Cluster, p.Run, join(memberNames(p)))
 	default:
 		if p.Kind == restore.PlanRollback {
 			w.line("Roll %s back to %s", p.Cluster, w.describeSource(p))

@@ -46,6 +46,8 @@ type App struct {
 
 	// ListStored returns the clusters in the stores that the flags of a command name.
 	ListStored func(*cobra.Command) ([]string, error)
+	// OfferInstead returns what replaces the offer of a refused remedy, or nil. It is nil outside of a repair.
+	OfferInstead func() *advice.Offer
 
 	mayBeMailed bool // the command is [ForCron], and stderr is no terminal
 

@@ -102,6 +102,10 @@ func (a *App) describeAnswer(r agents.Refusal, offered *advice.Offer) string {
 // printOffer prints and returns the commands that lead out of an error, if there are any.
 func (a *App) printOffer(err error) *advice.Offer {
 	offer := a.offerAfter(err)
+	if a.OfferInstead != nil && ExitCode(err, 0) == ExitRefused {
+		offer = cmp.Or(a.OfferInstead(), offer)
+	}
+
 	if repairContinues := a.IsRemedy && ExitCode(err, 0) == ExitPartly; offer != nil && !repairContinues {
 		fmt.Fprint(a.Err, offer.TableIn(a.Width(a.Err)))
 	}

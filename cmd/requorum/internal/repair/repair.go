@@ -16,7 +16,6 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/app/setup"
-	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/recovery/rebuild"
@@ -149,9 +148,6 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 		if err := r.rebuild.finish(ctx, result); err != nil {
 			return r.finishEarly(err)
 		}
-	}
-	if cli.ExitCode(err, 0) == cli.ExitRefused && result.Quorum == decide.QuorumNo {
-		r.noteReturnedQuorum(ctx)
 	}
 	r.emptied = r.findEmptied(ctx)
 	return r.finish(result, err)
@@ -333,6 +329,7 @@ func (r *repairRun) runCommand(ctx context.Context, cause diagnosis.CauseReport,
 	if r.JSON() {
 		args, std.Out = append(args, "-o", "json"), &output
 	}
+	r.OfferInstead = func() *advice.Offer { return r.offerNewDiagnosis(ctx) }
 	var err error
 	r.Reporter.Aside(func() { err = r.program(ctx, args, std, r.Target) })
 	step := repairStep{Cause: cause, Command: r.Spell(command), Code: cli.ExitCode(err, 0)}

@@ -161,22 +161,27 @@ func (r *repairRun) finish(result repair.Result, failed error) error {
 	return failed
 }
 
-// noteReturnedQuorum leads back to the diagnosis if etcd serves again after a refused remedy. The refusal offers to
-// replace that cluster, which may have healed by itself.
-func (r *repairRun) noteReturnedQuorum(ctx context.Context) {
+// offerNewDiagnosis returns the way out of a refused remedy if etcd has begun to serve since the diagnosis, or nil. The
+// refusal itself offers to replace that cluster, which may have healed.
+func (r *repairRun) offerNewDiagnosis(ctx context.Context) *advice.Offer {
+	if r.checked == nil || r.checked.Serving == health.ServingYes {
+		return nil
+	}
+
 	client, err := r.Dial()
 	if err != nil {
-		return
+		return nil
 	}
 	defer client.Close()
 
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // members without a quorum can be silent
 	defer cancel()
-	answers := client.Health(cluster.WithoutElectionWait(ctx))
-	if len(cluster.ServingEndpoints(answers)) > 0 {
-		r.say("%s has begun to serve meanwhile. Before any other command, see whether it still needs a repair:\n  %s",
-			r.Cluster.Name, r.Repeat(nil))
+	if answers := client.Health(cluster.WithoutElectionWait(ctx)); len(cluster.ServingEndpoints(answers)) == 0 {
+		return nil
 	}
+
+	return advice.Of(advice.Paste(r.Repeat(nil)).
+		Noting(r.Cluster.Name + " has begun to serve meanwhile, so see whether it still needs a repair"))
 }
 
 // finishEarly ends a rebuild without a last check: after its plan, at a task for a person, or at a failed step.

@@ -12,7 +12,7 @@ func (env *Env) Borrow(lender *Target) {
 	env.lender, env.IsRemedy = lender, lender != nil
 	if env.IsRemedy {
 		env.ShareFailures(lender.App)
-		env.Unwritten = lender.Unwritten
+		env.Unwritten, env.OfferInstead = lender.Unwritten, lender.OfferInstead
 	}
 }
 
