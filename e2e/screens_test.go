@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	"github.com/requorum/requorum/agents/agentstest"
@@ -167,6 +168,10 @@ func (r *recording) recordOutage() {
 	r.show("requorum repair --yes", command.ExitDecrypt)
 	r.typed("mv age.key wrong.key && mv kept.key age.key", command.ExitOK)
 	r.follow(r.show("requorum repair </dev/null", command.ExitUsage))
+
+	// A restore is dated in whole seconds, and outdates the results of its own second.
+	restored := time.Now().Unix()
+	until(r.t, "the next second", func() bool { return time.Now().Unix() > restored })
 
 	r.show("requorum drill --at 2020-01-01", command.ExitNothing)
 	r.show("requorum drill --endpoints $ETCD --store store --identity-file wrong.key $SPOOL", command.ExitDecrypt)
