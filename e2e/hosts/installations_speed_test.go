@@ -39,6 +39,7 @@ type procedure struct {
 	user        string // of etcd
 	dataDir     string
 	stop, start string // scripts
+	flags       string // of etcdutl, besides those of the member
 }
 
 func withSystemctl(member, user, dataDir string) procedure {
@@ -49,8 +50,10 @@ func withSystemctl(member, user, dataDir string) procedure {
 // withStaticPods stops the whole control plane, as the documentation of Kubernetes advises.
 var withStaticPods = procedure{
 	member: "h", user: "root", dataDir: debianData,
-	stop:  "mkdir -p /root/away; mv /etc/kubernetes/manifests/* /root/away; while pidof -q etcd; do sleep 0.2; done",
+	stop: `mkdir -p /root/away; mv /etc/kubernetes/manifests/* /root/away
+		while pidof -q etcd kube-apiserver; do sleep 0.2; done`,
 	start: "mv /root/away/* /etc/kubernetes/manifests; systemctl restart kubelet",
+	flags: "--bump-revision 1000000000 --mark-compacted",
 }
 
 // A stopwatch measures one life. Without a trial, it measures nothing.
@@ -148,9 +151,9 @@ func (l *life) restoreByHand(p procedure) {
 		peers = append(peers, fmt.Sprintf("%s%d=https://%s:2380", p.member, n+1, h.addr))
 	}
 	restore := fmt.Sprintf(`rm -rf %[1]s
-		/root/etcdutl snapshot restore %[2]s --data-dir %[1]s --initial-cluster %[3]s \
+		/root/etcdutl snapshot restore %[2]s --data-dir %[1]s --initial-cluster %[3]s %[5]s \
 			--name "${1%%=*}" --initial-advertise-peer-urls "${1#*=}"
-		chown -R %[4]s: %[1]s`, p.dataDir, snapshotByHand, strings.Join(peers, ","), p.user)
+		chown -R %[4]s: %[1]s`, p.dataDir, snapshotByHand, strings.Join(peers, ","), p.user, p.flags)
 
 	for _, script := range []string{p.stop, restore, p.start} {
 		var started []*command.Command

@@ -228,8 +228,12 @@ func (l *life) timePatroniByHand(running layout) repairTimes {
 	p.wipeEtcd()
 	time.Sleep(pagingTime)
 
+	// The restored etcd never answers a login token of the old cluster, and Patroni keeps its token until a restart.
+	steps := withSystemctl(p.member, "etcd", p.etcdData)
+	steps.start += "; systemctl restart patroni"
+
 	begun := time.Now()
-	l.restoreByHand(withSystemctl(p.member, "etcd", p.etcdData))
+	l.restoreByHand(steps)
 	return repairTimes{untilFirstRow: l.awaitFirstRow(p, begun)}
 }
 
