@@ -257,14 +257,18 @@ func (r *recording) onScreen(line string, code int) string {
 	return screen
 }
 
-// showUntil records the screen of a service, which it stops when a text appears.
+// showUntil records the screen of a service up to the line that has a text, and stops it. What the service prints
+// afterwards depends on when the signal arrives.
 func (r *recording) showUntil(line, text string) {
 	r.t.Helper()
 	service := command.Start(r.t, command.Options{Dir: r.dir, Env: r.env}, "script", "-qec",
 		fmt.Sprintf("stty cols %d; echo $$ >pid; exec %s", screenColumns, line), "/dev/null")
 	service.WaitStdout(r.t, text)
 	r.typed("kill $(cat pid)", command.ExitOK)
-	r.record(line, strings.ReplaceAll(service.Wait(r.t).Exits(r.t, command.ExitOK).Stdout, "\r\n", "\n"))
+	screen := strings.ReplaceAll(service.Wait(r.t).Exits(r.t, command.ExitOK).Stdout, "\r\n", "\n")
+
+	upToText := regexp.MustCompile(`(?s:.*?)` + regexp.QuoteMeta(text) + `.*\n`)
+	r.record(line, upToText.FindString(screen))
 }
 
 // record checks the width of a screen, and keeps it without its varying parts.

@@ -93,6 +93,7 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	defer stopHTTP()
+	o.Log.Info("serving", "clusters", len(clusters), "version", o.Version, "configuration", cfg.File)
 
 	notifications, stopNotifications := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopNotifications()
@@ -101,7 +102,6 @@ func Run(ctx context.Context, o Options) error {
 	runs.Go(func() { s.sweepRegularly(ctx, string(cfg.SpoolDir)) })
 	runs.Go(func() { s.deliverRegularly(ctx) })
 	notifier.Go(func() { s.events.notifier.Run(notifications) })
-	o.Log.Info("serving", "clusters", len(clusters), "version", o.Version, "configuration", cfg.File)
 	s.supervise(ctx)
 	runs.Wait()
 	stopNotifications() // after the last runs, so that people are notified of their problems
