@@ -192,7 +192,7 @@ func TestProofOfRPO(t *testing.T) {
 	_, files := proofPut(s, "/a", "second")
 	idle()
 	check(0, "stored_until")
-	shows("/", "All changes stored")
+	shows("/", "Changes stored until")
 	proofStop(t, serve)
 	proofMust(t, os.Rename(files[0], files[0]+".away"))
 	check(1, "store offsite lacks")

@@ -164,6 +164,25 @@ func TestDataDirOfACopy(t *testing.T) {
 	etcdtest.MustEqual(t, want, etcdtest.Rows(t, other.Client(t)))
 }
 
+func TestDataDirAfterTheMachineOfTheBackupsIsLost(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+export HOME=$PWD XDG_CACHE_HOME=; spool="--spool-dir $PWD/s --allow-tmpfs-spool"
+up one 2379; requorum init dcs --store b --encrypt $spool; kill -9 $!; wait $! || true
+mv requorum.key kept; rm -r one requorum*
+
+# The key of another cluster, and the flag for the key of a certificate.
+up two 2379; requorum init dcs --store c --encrypt $spool; kill -9 $!; wait $! || true
+mv requorum.key other; rm -r two requorum*
+requorum restore --store b --identity-file other $spool --data-dir one 2>&1 | grep 'that of another cluster'
+requorum restore --store b --key kept $spool --data-dir one 2>&1 | grep -e --identity-file
+
+requorum restore --store b --identity-file kept $spool --data-dir one >out
+up one 2379; eval "$(tail -1 out)" >next; cat next
+eval "$(tail -2 next)"
+requorum backup; requorum check`).Exits(t, command.ExitOK)
+}
+
 // A snapshot file needs no store, and etcd starts on a separate WAL. A call that may not sign, or may not write,
 // records nothing, and its printed command does.
 func TestDataDirWithFewRights(t *testing.T) {
@@ -177,7 +196,7 @@ last() { eval "$user $(tail -1 out)" >next; tee out <next; }
 up one 2379; requorum init dcs --store b --encrypt $spool; lose
 requorum restore --store b --identity-file requorum.key $spool --data-dir one --wal-dir wal >out
 up one 2379 --wal-dir wal; last; grep -q 'no signing key' out
-cp one/member/requorum.restore .; last; quiet dcs
+cp one/member/requorum.restore .; eval "$(grep -A1 'run there' out | tail -1)"; quiet dcs
 
 requorum export -f db; rm requorum.yaml; requorum backup --store plain $spool; chmod -R a+rX plain; lose
 user='setpriv --reuid 12345 --regid 12345 --clear-groups'

@@ -3,6 +3,7 @@ package e2e
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,6 +57,12 @@ func TestMissingKeyGetsItsLastValue(t *testing.T) {
 	lose("/app/02", "not captured yet")
 	putBack("/app/02")
 	s.expectValue("/app/02", "not captured yet")
+
+	// A key that exists needs no state before its deletion.
+	etcdtest.Put(t, client, "/app/01", "changed")
+	if r := putBack("/app/01"); strings.Contains(r.Stderr, "try:") {
+		t.Errorf("it offers a command that would write nothing: %s", r)
+	}
 
 	s.backup()
 	putBack("/old")

@@ -374,7 +374,7 @@ func (x reporter) describeWatches() []string {
 	if x.healthyAt.IsZero() || !x.servesClients(x.plan) {
 		return nil
 	}
-	note := "watches were cancelled: restart clients that do not watch again"
+	note := "watches were cancelled: restart clients that do not resume them"
 	if x.Commands.Hook == nil {
 		note += " (setting: " + application.HookName + ")"
 	}

@@ -94,8 +94,13 @@ func (u *Upload) Data(ctx context.Context, open Source) (catalog.Object, error) 
 			u.r.log.Warn("the store did not take the backup", "backup", u.snap.ID, "store", s.Name, "error", err)
 		}
 	}
-	return catalog.Object{}, fmt.Errorf("uploading %s: %w: %w", u.snap.ID, ErrNoStore, errors.Join(u.refused...))
+	return catalog.Object{}, refusedByAll{errors.Join(u.refused...)}
 }
+
+// refusedByAll is [ErrNoStore], and has only the reasons of the stores as its text.
+type refusedByAll struct{ error }
+
+func (e refusedByAll) Unwrap() []error { return []error{ErrNoStore, e.error} }
 
 // newUploads is how often an upload begins again if its store asks for that.
 const newUploads = 2

@@ -39,7 +39,7 @@ func (f *Finder) admit(r Request, ref Ref, p Point) (Point, error) {
 	}
 	if !p.Manifest.Signed || p.Chain.HasUnsigned() {
 		if g.Enforces() && (r.Replaces || r.Writes || r.Installs) {
-			return p, agents.Refusal{What: p.Source.String() + " has no valid signature",
+			return p, agents.Refusal{What: f.describeUnsigned(p, g.Last()),
 				Risk: "whoever can write to the store could have made it, and would own the cluster"}.Offering(
 				advice.Run("list").Noting("shows the other backups, for --at"), trust.OfferUnsigned())
 		}
@@ -71,6 +71,16 @@ func (f *Finder) admit(r Request, ref Ref, p Point) (Point, error) {
 	}
 	f.say("warning: %s", what)
 	return p, nil
+}
+
+// describeUnsigned returns what a point lacks. If a backup has a signature, and the signers fit no backup at all, the
+// likely cause is a wrong key file.
+func (f *Finder) describeUnsigned(p Point, survey *trust.Survey) string {
+	what := p.Source.String() + " has no valid signature"
+	if p.Manifest.Signature != "" && !slices.ContainsFunc(f.Snaps, survey.IsSigned) {
+		return "the key file or the configuration may be that of another cluster: " + what + ", and neither has any other"
+	}
+	return what
 }
 
 // lastBetween returns the last backup that is newer than a point, and older than a moment unless that is zero.

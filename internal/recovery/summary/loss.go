@@ -41,11 +41,11 @@ func (w *Writer) describeLoss(p restore.Plan) {
 func (w *Writer) describeLaterWrites(s restore.Source) {
 	switch {
 	case s.Captured > 0:
-		w.line("  Writes after revision %d of %s are lost.", s.Revision, Moment(s.Time, w.Now))
+		w.line("  Any writes after revision %d of %s are lost.", s.Revision, Moment(s.Time, w.Now))
 	case s.Kind == "store" && !s.Past && !s.Time.IsZero():
-		w.line("  Writes after %s are lost.", Moment(s.Time, w.Now))
+		w.line("  Any writes after %s are lost.", Moment(s.Time, w.Now))
 	default:
-		w.line("  Writes after revision %d are lost.", s.Revision)
+		w.line("  Any writes after revision %d are lost.", s.Revision)
 	}
 }
 

@@ -77,6 +77,8 @@ the writes. Without --at, --overwrite and --exact, a missing KEY gets its last s
 	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
 	wiring.AddAt(cmd, &f.At)
+	flags.Lookup("at").Usage = "`REVISION`, moment such as \"2h ago\", or backup ID (default the newest backup, " +
+		"without captured changes)"
 	flags.BoolVar(&f.Overwrite, "overwrite", false, "also reset keys that have another value by now")
 	flags.BoolVar(&f.Exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")
 	flags.StringVar(&f.undo, "undo", "", "undo the run that saved its keys under this `ID`")
@@ -215,8 +217,7 @@ func (r *keysRun) show(ctx context.Context, plan keysPlan, d writeDecision) erro
 		}
 	}
 
-	usesNewestBackup := r.flags.chooseSource().isDefault() && len(plan.request.Ranges) > len(plan.request.Unknown)
-	if usesNewestBackup {
+	if r.flags.writesFromNewestBackup() {
 		correct := func(ref string) advice.Choice { return offerCorrection(r.flags, d, ref) }
 		offerBetterState(ctx, r.target, r.finder, r.repo, plan.request, correct)
 	}

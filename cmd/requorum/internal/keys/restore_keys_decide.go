@@ -64,6 +64,13 @@ func (f RestoreKeysFlags) chooseSource() valueSource {
 	return fromLastValues
 }
 
+// writesFromNewestBackup reports whether any key can get its value from the newest backup only by default. A key that
+// is named singly cannot, unless it is reset: it gets its last value if it is missing, and else stays as it is.
+func (f RestoreKeysFlags) writesFromNewestBackup() bool {
+	hasRanges := f.all || len(f.Prefixes) > 0
+	return f.chooseSource().isDefault() && (hasRanges || f.resets())
+}
+
 // A keysPlan is the comparison of the past with the running cluster.
 type keysPlan struct {
 	request restorekeys.Request

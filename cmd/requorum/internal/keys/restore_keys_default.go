@@ -73,7 +73,7 @@ func offerBetterState(ctx context.Context, t *wiring.Target, finder *state.Finde
 		t.PrintNote("warning: %s; backup %s is not the state just before that", mass, p.ID)
 		printInstead(t.App, correct(ref), mass.Acknowledge(decide.Request{Cluster: t.Cluster.Name}))
 	default:
-		t.PrintNote("warning: changes were captured between backup %s and the last deletion of these keys", p.ID)
+		t.PrintNote("warning: backup %s lacks what was written between it and the last deletion of these keys", p.ID)
 		printInstead(t.App, correct(ref))
 	}
 }

@@ -159,10 +159,8 @@ func describeBackups(a *cli.App, c *check.Result) string {
 	}
 	if c.Capture != nil {
 		what := "all stored"
-		if a.IsBriefScreen() {
-			what = "all changes saved"
-		}
-		if slices.ContainsFunc(c.Problems, func(p check.Entry) bool { return p.Name == health.Capture }) {
+		isBehind := slices.ContainsFunc(c.Problems, func(p check.Entry) bool { return p.Name == health.Capture })
+		if isBehind || a.IsBriefScreen() {
 			what = "changes stored until"
 		}
 		last += fmt.Sprintf(", %s %s ago", what, catalog.Age(clock.Seconds(c.Capture.AgeSeconds)))

@@ -185,9 +185,12 @@ func (c hostlessCall) showFinished(t *wiring.Target, cluster string, report rest
 
 // showUnrecorded prints the command that records the restore on the machine that takes the backups.
 func (c hostlessCall) showUnrecorded(t *wiring.Target, why string, r wiring.Recording) {
-	command := advice.Run("restore", t.Cluster.Name).Command.
-		With(advice.Flag{Name: "--decision", Value: filepath.Base(c.decision)}).
-		With(advice.Each("--without", c.flags.Without...)...)
+	finishWith := func(decision string) advice.Command {
+		return advice.Run("restore", t.Cluster.Name).Command.
+			With(advice.Flag{Name: "--decision", Value: decision}).
+			With(advice.Each("--without", c.flags.Without...)...)
+	}
+	command := finishWith(filepath.Base(c.decision))
 	if !r.IsConfigured {
 		command = t.WithSource(command)
 	}
@@ -195,4 +198,10 @@ func (c hostlessCall) showUnrecorded(t *wiring.Target, why string, r wiring.Reco
 	c.say("The restore is not recorded, so the next backup raises an alarm: %s.", safetext.Line(why))
 	c.say("Copy %s to the machine that takes the backups, and run there:", c.decision)
 	c.sayCommand(command.String())
+
+	if r.IsConfigured && t.IsByFlags() {
+		c.say("If that machine is lost, this one can take its place:")
+		c.sayCommand(t.WithSource(advice.Run("config recover", t.Cluster.Name).Command).String())
+		c.sayCommand(finishWith(c.decision).String())
+	}
 }

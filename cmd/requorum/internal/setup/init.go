@@ -66,7 +66,7 @@ to the configuration, by default with the stores and keys of the first one.`,
 	flags := cmd.Flags()
 	flags.Lookup("endpoints").Usage = "client `URLS` of the cluster (default that of the etcd on this machine)"
 	flags.Lookup("store").Usage = "where to store backups: a directory or the `URL` of a bucket, " +
-		"s3://bucket/prefix?region=…; may be repeated"
+		"s3://bucket/prefix?region=… (for MinIO, add &endpoint=…); may be repeated"
 	flags.Lookup("recipient").Usage = "encrypt to this age `RECIPIENT` instead of a new key; may be repeated"
 	flags.BoolVar(&f.encrypt, "encrypt", false, "encrypt backups with requorum.key, which is created unless it exists")
 	flags.BoolVar(&f.unencrypted, "unencrypted", false, "do not encrypt backups")

@@ -46,6 +46,9 @@ func (t *Target) AddOtherClusters(ctx context.Context, err error) error {
 		repeated := t.Repeat(advice.Each("--store", near.url), "store")
 		choices = append(choices, advice.Paste(repeated).OnlyIf("you mean the backups of "+near.describeClusters()))
 	}
+	if corrected, ok := others.correctName(t); ok {
+		choices = append(choices, corrected)
+	}
 	if len(choices) == 0 && !t.UsesFlags() { // no other command would get --store
 		choices = append(choices, advice.After("correct --store, or the name of the cluster"))
 	}
@@ -97,6 +100,15 @@ func (o otherClusters) describe() string {
 		}
 	}
 	return "there is no backup of any cluster in " + where + ": " + cmp.Or(strings.Join(hints, "; "), "check the URL")
+}
+
+// correctName returns the present call for the only cluster in the stores, if the call names another one.
+func (o otherClusters) correctName(t *Target) (_ advice.Choice, ok bool) {
+	if len(o.paths) != 1 || !config.IsName(o.paths[0]) || t.Cluster.Path != t.Cluster.Name {
+		return advice.Choice{}, false
+	}
+	corrected, ok := t.RepeatWithOtherCluster(t.Cluster.Name, o.paths[0])
+	return corrected.OnlyIf("you mean the cluster " + o.paths[0]), ok
 }
 
 // findOtherClusters reports whether flags name the stores, and these are proven to lack this cluster.
@@ -262,6 +274,6 @@ func WarnOfNewDefault(ctx context.Context, t *Target, name string) {
 	others, _ := setup.StoredPaths(ctx, t.Config, t.Cluster) // the command reports a store that fails
 	if len(others) > 0 && !slices.Contains(others, config.DefaultCluster) {
 		t.Log().Warn("the store has backups of " + strings.Join(others, ", ") + ", and this call begins separate ones, " +
-			"called default. To continue the others, write their name after the command")
+			"called default, because it names no cluster. To continue the others, write their name after the command")
 	}
 }

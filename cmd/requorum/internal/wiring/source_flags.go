@@ -55,8 +55,8 @@ type SourceFlags struct {
 func (f *SourceFlags) AddStores(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.Stores, "store", nil,
-		"without a configuration: where the backups are, a directory or a `URL` such as s3://bucket/prefix?region=…; may "+
-			"be repeated")
+		"without a configuration: where the backups are, a directory or a `URL` such as "+
+			"s3://bucket/prefix?region=… (for MinIO, add &endpoint=…); may be repeated")
 	flags.StringVar(&f.Path, "path", "", "`PATH` in that store (default the cluster's name)")
 	cli.MarkSource(cmd, "store", "path")
 }

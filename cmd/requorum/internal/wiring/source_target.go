@@ -95,6 +95,12 @@ func (env *Env) ClusterFromFlags(f *SourceFlags, name string) (*Target, error) {
 		return nil, err
 	}
 
+	mayMeanIdentity := f.Key != "" && f.Cert == "" && env.Flags.Lookup("identity-file") != nil
+	if mayMeanIdentity {
+		return nil, cli.Usage("--%s is the private key of --cert, which is missing; the key that decrypts backups is "+
+			"--identity-file", f.keyFlag)
+	}
+
 	// The etcd of this machine must not take the place of a cluster that a configuration names.
 	flags := f.ConfigFlags(name)
 	lacksEndpoints := f.connects() && !f.NeedsNoEtcd && len(f.Endpoints) == 0
