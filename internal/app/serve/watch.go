@@ -65,6 +65,7 @@ type watcher struct {
 	wentBack   *atomic.Bool // see clusterWork
 	historyDue time.Time    // when the cluster is compared with its backups again; zero: only after a sign
 
+	endpoints endpointWatch
 	runs      runWatch
 	members   memberWatch
 	deletions *deletionWatch // nil: none is searched for
@@ -95,7 +96,8 @@ func (c clusterWork) watch() (daemon.Watcher, func(), error) {
 	var w daemon.Watcher = &watcher{name: name, client: client, tracker: health.NewTracker(name, thresholds),
 		names: c.Check.MemberNames, agents: configured, repo: c.Repository, log: log, quota: thresholds.Quota,
 		wentBack: c.wentBack, deletions: c.newDeletionWatch(client), losses: losses, missed: missed,
-		runs: runWatch{progress: c.progress, cluster: name, settle: thresholds.Streak},
+		endpoints: endpointWatch{target: c.Check, configured: client.Endpoints()},
+		runs:      runWatch{progress: c.progress, cluster: name, settle: thresholds.Streak},
 		accepted: func(o health.Observation) {
 			c.events.metrics.Observed(name, o)
 			c.Observed(o)
@@ -165,6 +167,7 @@ func (w *watcher) Observe(ctx context.Context) (daemon.Observation, error) {
 		Accepted:    func() { w.accepted(o) },
 		NeedsBackup: w.history.WentBack == "" && w.members.needsBackup(ctx, w.repo, o),
 	}
+	w.endpoints.update(ctx, &out, o)
 	w.runs.update(&out, now)
 	if o.Answered() && len(o.ClusterIDs) == 1 { // endpoints of several clusters have no common history
 		out.Seen = &catalog.Seen{ClusterID: o.ClusterIDs[0], Revision: o.Revision, RaftTerm: o.RaftTerm,

@@ -187,21 +187,36 @@ func (t Target) observeAt(ctx context.Context, endpoints []string) (health.Obser
 // configuration: after a replacement, they may be the cluster. Without such members, it returns o.
 func (t Target) observeListed(ctx context.Context, client *cluster.Client,
 	o health.Observation) (all health.Observation, unnamed []string) {
-	repo, err := t.Repository(ctx)
+	unnamed = t.FindUnnamed(ctx, client.Endpoints())
+	if len(unnamed) == 0 {
+		return o, nil
+	}
+
+	all, err := t.observeAt(ctx, slices.Concat(client.Endpoints(), unnamed))
 	if err != nil {
 		return o, nil
+	}
+	return all, unnamed
+}
+
+// FindUnnamed returns a client URL of each member of the newest backup that is not among the endpoints. It returns
+// none if that backup cannot be read.
+func (t Target) FindUnnamed(ctx context.Context, endpoints []string) (unnamed []string) {
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return nil
 	}
 	var stored health.Stored
 	stored.Snapshots, _ = repo.Marked(ctx) // checkBackups reports what cannot be listed
 	newest, ok := stored.Newest()
 	if !ok {
-		return o, nil
+		return nil
 	}
 	manifest, err := repo.Manifest(ctx, newest)
 	if err != nil {
-		return o, nil
+		return nil
 	}
-	endpoints := client.Endpoints()
+
 	here := slices.ContainsFunc(endpoints, loopback.URL)
 	isAsked := func(u string) bool { // by default, etcd advertises localhost, and clients ask 127.0.0.1
 		return slices.Contains(endpoints, u) ||
@@ -216,11 +231,5 @@ func (t Target) observeListed(ctx context.Context, client *cluster.Client,
 			unnamed = append(unnamed, m.ClientURLs[i])
 		}
 	}
-	if len(unnamed) == 0 {
-		return o, nil
-	}
-	if all, err = t.observeAt(ctx, slices.Concat(endpoints, unnamed)); err != nil {
-		return o, nil
-	}
-	return all, unnamed
+	return unnamed
 }
