@@ -105,7 +105,9 @@ kubernetes: # fails if this machine cannot run or install lab-kubernetes
 	@$(MAKE) --no-print-directory -s -j 2 $(KUBE) $(NODE)
 	@$(MAKE) --no-print-directory -s $(HELM)
 
-manifests: $(HELM) ## write deploy/kubernetes from the Helm chart (needs micromamba)
+manifests: $(HELM) ## copy the dashboard and the rules into the Helm chart, and write deploy/kubernetes from it (needs micromamba)
+	cp deploy/grafana/requorum.json deploy/helm/requorum/files/dashboard.json
+	cp deploy/prometheus/rules.yml deploy/helm/requorum/files/rules.yml
 	deploy/helm/manifests.sh $(HELM) deploy/kubernetes
 
 $(HELM):

@@ -31,8 +31,8 @@ func needHelm(t *testing.T) string {
 func discovery() map[string]string {
 	answers := map[string]string{"/version": `{gitVersion: v1.34.0, major: "1", minor: "34"}`, "/api": "versions: [v1]"}
 	var groups []string
-	for version, kinds := range map[string]string{"v1": "Pod ConfigMap Secret ServiceAccount", "batch/v1": "CronJob",
-		"apps/v1": "StatefulSet Deployment", "policy/v1": "PodDisruptionBudget",
+	for version, kinds := range map[string]string{"v1": "Pod ConfigMap Secret Service ServiceAccount",
+		"batch/v1": "CronJob", "apps/v1": "StatefulSet Deployment", "policy/v1": "PodDisruptionBudget",
 		"rbac.authorization.k8s.io/v1": "Role RoleBinding", "networking.k8s.io/v1": "NetworkPolicy"} {
 		list, path := "groupVersion: "+version+"\nresources:", "/api/v1"
 		for kind := range strings.FieldsSeq(kinds) {
@@ -122,6 +122,22 @@ func TestChartNamesAMissingSecret(t *testing.T) {
 	with("etcd.tlsSecret=typo").Exits(t, 1, "etcd.tlsSecret: there is no Secret typo")
 	with("environmentSecret=later,checkStore=false").Exits(t, command.ExitOK)
 	with("signingSecret=keys,signers={"+signer+"}").Exits(t, 1, "has no key requorum-signing.key")
+}
+
+func TestChartChecksBeforeAnUpgradeIfItCan(t *testing.T) {
+	answers := discovery()
+	with := func(values string) command.Result {
+		return renderIn(t, answers, plainPod, "unencrypted=true,storeClaim=,store.s3.bucket=b,"+values,
+			"--take-ownership")
+	}
+	with("").Exits(t, command.ExitOK, "post-upgrade")
+
+	answers["/api/v1/namespaces/db/serviceaccounts/requorum"] = `{apiVersion: v1, kind: ServiceAccount,
+		metadata: {annotations: {role: old}}}`
+	with("serviceAccount.annotations.role=old").Exits(t, command.ExitOK, "pre-upgrade")
+	for _, values := range []string{"serviceAccount.annotations.role=new", "serve.enabled=true", "networkPolicy=true"} {
+		with(values).Exits(t, command.ExitOK, "post-upgrade")
+	}
 }
 
 func TestChartSignsAndDrills(t *testing.T) {

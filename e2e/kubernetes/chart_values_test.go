@@ -41,7 +41,7 @@ func rehearse(t *testing.T, dir, values string, flags ...string) command.Result 
 func copyWithEarlierValues(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "requorum")
-	command.Run(t, command.Options{}, "sh", "-ec", `cp -rL "$0" "$1"; cp testdata/values-0.2.0.yaml "$1/values.yaml"`,
+	command.Run(t, command.Options{}, "sh", "-ec", `cp -r "$0" "$1"; cp testdata/values-0.2.0.yaml "$1/values.yaml"`,
 		chartSource, dir).Exits(t, command.ExitOK)
 	return dir
 }
@@ -83,6 +83,8 @@ func TestChartGivesEveryPodTheUsualValues(t *testing.T) {
 	mustLack(t, rehearse(t, chartSource, allObjects+"enabled=false"), "kind:")
 	rehearse(t, chartSource, allObjects+"nameOverride=backup,image.digest=sha256:0").
 		Exits(t, command.ExitOK, "name: guard-backup\n", "image: requorum@sha256:0")
+	rehearse(t, chartSource, allObjects+"image.registry=own.example").
+		Exits(t, command.ExitOK, "image: own.example/requorum:latest")
 	rehearse(t, chartSource, allObjects+"image=own:1").Exits(t, command.ExitOK, `image: "own:1"`, "image: own:1")
 }
 
@@ -117,6 +119,18 @@ func TestChartChecksTheStore(t *testing.T) {
 	mustLack(t, rehearse(t, chartSource, "storeClaim=store,checkStore=false"), "--stores-only")
 	mustLack(t, rehearse(t, chartSource, "storeClaim=store,replicas=0"), besideService)
 	mustLack(t, rehearse(t, chartSource, "storeClaim=store,cronJob=@hourly"), besideService)
+}
+
+func TestChartSaysIfNoOneIsAlerted(t *testing.T) {
+	const silent, slack = "No one is alerted", "storeClaim=store,notify.to[0].slack.url=https://slack.example"
+	rehearse(t, chartSource, "storeClaim=store").Exits(t, command.ExitOK, silent)
+	mustLack(t, rehearse(t, chartSource, slack).Exits(t, command.ExitOK, "url: https://slack.example"), silent)
+	rehearse(t, chartSource, slack+",cronJob=@hourly").Exits(t, command.ExitOK, "there are no alerts")
+}
+
+func TestChartOpensThePortOfItsStore(t *testing.T) {
+	rehearse(t, chartSource, "networkPolicy=true,store.s3.bucket=b,store.s3.endpoint=https://minio.example:9000").
+		Exits(t, command.ExitOK, "[{port: 2379}, {port: 443}, {port: 9000}]")
 }
 
 func TestChartGeneratesOnlyMissingSecrets(t *testing.T) {

@@ -119,6 +119,10 @@ func (n *node) testBucketOfChart(t *testing.T) {
 		curl -sSf -m 5 --cacert listener.crt --oauth2-bearer $(<token) --resolve "requorum.db.svc:9379:$pod" \
 			https://requorum.db.svc:9379/metrics | grep '^requorum_backup_last_keys'`)
 
+	// A wrong value fails the upgrade before it reaches the service.
+	n.run(t, "bash", "-ec", withBucket+" --set store.s3.bucket=typo").Exits(t, 1, "pre-upgrade", "NoSuchBucket")
+	n.sh(t, `kubectl get configmap requorum -o yaml | grep 'bucket: later'; `+withBucket)
+
 	// Helm refuses to upgrade a release that is restored in the middle of an upgrade.
 	n.sh(t, inService+"backup etcd")
 	n.destroy(t)

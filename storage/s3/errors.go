@@ -199,7 +199,7 @@ var advice = map[error]string{
 		"s3:DeleteObjectVersion and s3:ListBucketVersions",
 	storage.ErrFull:        "raise the quota, or delete old backups with expire --now, which needs no room",
 	storage.ErrArchived:    "restore it from the archive in the storage console, then try again",
-	storage.ErrCertificate: "give the authority that signed it as ca",
+	storage.ErrCertificate: "give the authority that signed it as ca (with Helm: storeCASecret)",
 	storage.ErrUnreachable: "check the endpoint, the network, the name server and the proxy",
 	storage.ErrNoCredentials: "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, choose a profile, or give " +
 		"the machine a role",

@@ -6,6 +6,7 @@ fullnameOverride: "" # their name instead
 commonLabels: {}
 
 image: # `make image` builds it. A whole name works too, as in image: registry.example/requorum:1
+  registry: ""
   repository: requorum
   tag: latest
   digest: "" # instead of the tag
@@ -40,7 +41,9 @@ storeClaim: "" # a PersistentVolumeClaim, best on other disks than etcd's
 storeCASecret: "" # with ca.crt, if the store's certificate is from your own CA
 
 # An install or upgrade fails if a Secret is missing, or if a Job finds that the store accepts no backup. Switch it off
-# if storeClaim is ReadWriteOncePod, or if a service mesh keeps Jobs from ending.
+# if storeClaim is ReadWriteOncePod, or if a service mesh keeps Jobs from ending. The Job runs before an upgrade, except
+# with storeClaim or networkPolicy, in a subchart, and if the account changes or a Secret is generated. In these cases
+# the wrong values are in use until helm rollback.
 checkStore: true
 
 # One of recipients and unencrypted.
@@ -57,7 +60,9 @@ settings:
   schedules: {snapshot: "@hourly", verify: "@daily"}
   capture: 5s
   retention: {hourly: 48, daily: 14, weekly: 8}
-configuration: "" # replaces the whole file, also the keys that serve, signers and storeCASecret would write
+# Who gets the alerts, as in the configuration, such as {to: [{slack: {url: "${SLACK_URL}"}}]} with environmentSecret.
+notify: {}
+configuration: "" # replaces the whole file, also the keys that notify, serve, signers and storeCASecret would write
 
 environmentSecret: "" # its keys become variables, such as AWS_ACCESS_KEY_ID
 env: []
@@ -97,7 +102,7 @@ serve:
 
 cronJob: "" # a schedule such as "*/15 * * * *": only take backups, and run no service
 networkPolicy: false
-egressPorts: [] # that it allows besides DNS, etcd and HTTPS, such as [9000] for MinIO
+egressPorts: [] # that it allows besides DNS, etcd, HTTPS and the store's endpoint, such as [587] for mail
 
 monitoring:
   serviceMonitor: false # implies serve.enabled

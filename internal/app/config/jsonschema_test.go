@@ -158,6 +158,7 @@ func TestJSONSchemaIsCurrent(t *testing.T) {
 func TestJSONSchemaOfTheChartIsCurrent(t *testing.T) {
 	store := schemaWriter{}.describe("store", reflect.TypeFor[Store]())
 	settings := schemaWriter{}.describe("settings", reflect.TypeFor[Cluster]())
+	notify := schemaWriter{}.describe("notify", reflect.TypeFor[Notify]())
 
 	// In Helm, null removes a key. The chart counts the kinds of the store after that, and completes the settings.
 	allowNull := func(s *jsonSchema) { s.Types = append(s.Types, "null") }
@@ -172,7 +173,7 @@ func TestJSONSchemaOfTheChartIsCurrent(t *testing.T) {
 	if !found {
 		t.Fatalf("%s has no definitions: %v", chartSchemaFile, err)
 	}
-	definitions := formatJSON(t, map[string]*jsonSchema{"store": store, "settings": settings}, "  ")
+	definitions := formatJSON(t, map[string]*jsonSchema{"store": store, "settings": settings, "notify": notify}, "  ")
 	compareGenerated(t, chartSchemaFile, written+key+definitions+"}\n")
 }
 

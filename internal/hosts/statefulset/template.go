@@ -113,7 +113,7 @@ func (t template) member() (restore.Member, error) {
 	peer, _ := url.Parse(m.PeerURL)
 	if m.PeerURL == "" || !path.IsAbs(m.DataDir) {
 		return m, fmt.Errorf("its template does not show etcd's data dir, or a peer URL that begins with the pod's name: " +
-			"give them as statefulset.flags, or with init --etcd-flag, such as " +
+			"give them as statefulset.flags, or with init --etcd-flag, or as etcd.flags of the Helm chart, such as " +
 			"--data-dir=/data and --initial-advertise-peer-urls=http://$(HOSTNAME).etcd:2380")
 	}
 	if m.ClientURL == "" { // it advertises a Service, or its address

@@ -204,3 +204,13 @@ func TestDashboard(t *testing.T) {
 	}
 	promtool(t, "", "check", "rules", file)
 }
+
+// People copy the directory of the chart, so it has no links.
+func TestChartHasCurrentCopies(t *testing.T) {
+	const files = "../../../deploy/helm/requorum/files/"
+	for copied, original := range map[string]string{"rules.yml": rules, "dashboard.json": dashboard} {
+		if readFile(t, files+copied) != readFile(t, original) {
+			t.Errorf("%s differs from %s: run make manifests", copied, original)
+		}
+	}
+}

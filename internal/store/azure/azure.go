@@ -276,7 +276,7 @@ func (s *store) wrapError(ctx context.Context, op, key string, err error) error 
 		c = class{storage.ErrNoCredentials, "set AZURE_STORAGE_KEY, or use a workload identity, a managed one or az login"}
 		err = fmt.Errorf("%.800s", strings.Join(strings.Fields(err.Error()), " "))
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		c = class{storage.ErrCertificate, "give the authority that signed it as ca"}
+		c = class{storage.ErrCertificate, "give the authority that signed it as ca (with Helm: storeCASecret)"}
 	case errors.Is(err, http.ErrSchemeMismatch):
 		c = class{storage.ErrUnreachable, "the server speaks plain HTTP there: write the endpoint with http://"}
 	case errors.As(err, new(net.Error)), errors.Is(err, storage.ErrSilent), errors.Is(err, io.ErrUnexpectedEOF):

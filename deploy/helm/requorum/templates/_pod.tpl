@@ -10,7 +10,10 @@
 {{- end }}
 {{- end }}
 
-{{- /* What all pods share. With keepsQueue in the context, the spool outlasts the pod where it can. */}}
+{{- /*
+What all pods share. With keepsQueue in the context, the spool outlasts the pod where it can. With hasOwnConfiguration,
+the configuration is in an annotation of the pod, because the ConfigMap may still be the old one.
+*/}}
 {{- define "requorum.pod" -}}
 enableServiceLinks: false
 {{- with .Values.imagePullSecrets }}
@@ -22,7 +25,13 @@ imagePullSecrets: {{ toJson . }}
 securityContext:
   {{- mergeOverwrite $security (.Values.podSecurityContext | default dict) | toYaml | nindent 2 }}
 volumes:
+  {{- if .hasOwnConfiguration }}
+  - name: configuration
+    downwardAPI:
+      items: [{path: requorum.yaml, fieldRef: {fieldPath: "metadata.annotations['requorum.io/configuration']"}}]
+  {{- else }}
   - {name: configuration, configMap: {name: {{ include "requorum.name" . }}}}
+  {{- end }}
   {{- if and .keepsQueue .Values.spoolClaim }}
   - {name: spool, persistentVolumeClaim: {claimName: {{ quote .Values.spoolClaim }}}}
   {{- else if and .keepsQueue .Values.kubeadm }}

@@ -47,11 +47,17 @@
 
 {{- $file := dict "clusters" (dict $v.cluster $cluster) "spool_dir" "/var/lib/requorum/spool" }}
 {{- $_ := set $file "stores" (dict "main" $store) }}
+{{- with $v.notify }}{{ $_ := set $file "notify" . }}{{ end }}
 {{- if gt (int $v.replicas) 1 }}{{ $_ := set $file "election" $connection }}{{ end }}
 {{- if include "requorum.listens" . }}
   {{- $_ := set $file "serve" (dict "listen" ":9379" "token_file" "/run/requorum/token/token" "tls" (dict "cert" "/run/requorum/serve/tls.crt" "key" "/run/requorum/serve/tls.key")) }}
 {{- end }}
 {{- toYaml $file }}
+{{- end -}}
+
+{{- /* The text of requorum.yaml. */}}
+{{- define "requorum.file" -}}
+{{- if .Values.configuration }}{{ trim .Values.configuration }}{{ else }}{{ include "requorum.configuration" . }}{{ end }}
 {{- end -}}
 
 {{- if include "requorum.enabled" . -}}
@@ -60,9 +66,5 @@ kind: ConfigMap
 {{ include "requorum.metadata" (list . "") }}
 data:
   requorum.yaml: |
-    {{- if .Values.configuration }}
-    {{- trim .Values.configuration | nindent 4 }}
-    {{- else }}
-    {{- include "requorum.configuration" . | nindent 4 }}
-    {{- end }}
+    {{- include "requorum.file" . | nindent 4 }}
 {{- end }}
