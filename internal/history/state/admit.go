@@ -78,7 +78,8 @@ func (f *Finder) admit(r Request, ref Ref, p Point) (Point, error) {
 func (f *Finder) describeUnsigned(p Point, survey *trust.Survey) string {
 	what := p.Source.String() + " has no valid signature"
 	if p.Manifest.Signature != "" && !slices.ContainsFunc(f.Snaps, survey.IsSigned) {
-		return "the key file or the configuration may be that of another cluster: " + what + ", and neither has any other"
+		return "the key file or the configuration may be that of another cluster: " + what +
+			", and neither has any other"
 	}
 	return what
 }
