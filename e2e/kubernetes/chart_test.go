@@ -36,7 +36,8 @@ func discovery() map[string]string {
 		"rbac.authorization.k8s.io/v1": "Role RoleBinding", "networking.k8s.io/v1": "NetworkPolicy"} {
 		list, path := "groupVersion: "+version+"\nresources:", "/api/v1"
 		for kind := range strings.FieldsSeq(kinds) {
-			list += fmt.Sprintf("\n- {name: %ss, kind: %s, namespaced: true, verbs: [get]}", strings.ToLower(kind), kind)
+			plural := strings.Replace(strings.ToLower(kind)+"s", "policys", "policies", 1)
+			list += fmt.Sprintf("\n- {name: %s, kind: %s, namespaced: true, verbs: [get]}", plural, kind)
 		}
 		if group, _, ok := strings.Cut(version, "/"); ok {
 			path = "/apis/" + version
@@ -135,7 +136,12 @@ func TestChartChecksBeforeAnUpgradeIfItCan(t *testing.T) {
 	answers["/api/v1/namespaces/db/serviceaccounts/requorum"] = `{apiVersion: v1, kind: ServiceAccount,
 		metadata: {annotations: {role: old}}}`
 	with("serviceAccount.annotations.role=old").Exits(t, command.ExitOK, "pre-upgrade")
-	for _, values := range []string{"serviceAccount.annotations.role=new", "serve.enabled=true", "networkPolicy=true"} {
+
+	answers["/apis/networking.k8s.io/v1/namespaces/db/networkpolicies/requorum"] = `{apiVersion: networking.k8s.io/v1,
+		kind: NetworkPolicy, spec: {egress: [{ports: [{port: 2379}, {port: 443}]}]}}`
+	with("serviceAccount.annotations.role=old,networkPolicy=true").Exits(t, command.ExitOK, "pre-upgrade")
+
+	for _, values := range []string{"serviceAccount.annotations.role=new", "serve.enabled=true", "egressPorts={9000}"} {
 		with(values).Exits(t, command.ExitOK, "post-upgrade")
 	}
 }

@@ -42,8 +42,8 @@ storeCASecret: "" # with ca.crt, if the store's certificate is from your own CA
 
 # An install or upgrade fails if a Secret is missing, or if a Job finds that the store accepts no backup. Switch it off
 # if storeClaim is ReadWriteOncePod, or if a service mesh keeps Jobs from ending. The Job runs before an upgrade, except
-# with storeClaim or networkPolicy, in a subchart, and if the account changes or a Secret is generated. In these cases
-# the wrong values are in use until helm rollback.
+# with storeClaim, in a subchart, and if it needs a new account, Secret or port. In these cases the wrong values are in
+# use until helm rollback.
 checkStore: true
 
 # One of recipients and unencrypted.

@@ -18,7 +18,7 @@ the values that were added since.
 {{- $image := dict "name" .Values.image "pullPolicy" "IfNotPresent" }}
 {{- with and (kindIs "map" .Values.image) .Values.image }}
   {{- $version := ternary (print ":" (.tag | default "latest" | toJson | trimAll `"`)) (print "@" .digest) (empty .digest) }}
-  {{- $_ := set $image "name" (print (list .registry (required "set image.repository" .repository) | compact | join "/") $version) }}
+  {{- $_ := set $image "name" (print (list (.registry | default "" | trimSuffix "/") (required "set image.repository" .repository) | compact | join "/") $version) }}
   {{- with .pullPolicy }}{{ $_ := set $image "pullPolicy" . }}{{ end }}
 {{- end }}
 {{- toJson $image }}

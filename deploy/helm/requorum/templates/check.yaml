@@ -1,11 +1,18 @@
 {{- /*
 Whether the check can run before an upgrade, so that wrong values leave the service as it is. It cannot if it needs
-something that only the upgrade brings: an account, a Secret, a network policy, or the node of a claim.
+something that only the upgrade brings: an account, a Secret, an open port, or the node of a claim.
 */}}
 {{- define "requorum.checksFirst" -}}
 {{- $v := .Values }}
 {{- $account := lookup "v1" "ServiceAccount" .Release.Namespace (include "requorum.account" .) }}
-{{- $canRun := and $account .Chart.IsRoot (not $v.networkPolicy) (not $v.storeClaim) }}
+{{- $canRun := and $account .Chart.IsRoot (not $v.storeClaim) }}
+{{- with lookup "networking.k8s.io/v1" "NetworkPolicy" .Release.Namespace (include "requorum.name" .) }}
+  {{- $open := list }}
+  {{- range .spec.egress }}{{ range .ports }}{{ $open = append $open (toString .port) }}{{ end }}{{ end }}
+  {{- range include "requorum.egressPorts" $ | fromJsonArray }}
+    {{- if not (has (toString .) $open) }}{{ $canRun = false }}{{ end }}
+  {{- end }}
+{{- end }}
 {{- range $key, $value := $v.serviceAccount.annotations }}
   {{- if ne (toString $value) (dig "metadata" "annotations" $key "" $account) }}{{ $canRun = false }}{{ end }}
 {{- end }}
@@ -23,7 +30,7 @@ apiVersion: batch/v1
 kind: Job
 {{ include "requorum.metadata" (list . "-check") }}
   annotations:
-    helm.sh/hook: post-install,{{ if include "requorum.checksFirst" . }}pre-upgrade{{ else }}post-upgrade{{ end }}
+    helm.sh/hook: post-install,post-rollback,{{ if include "requorum.checksFirst" . }}pre-upgrade{{ else }}post-upgrade{{ end }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
 spec:

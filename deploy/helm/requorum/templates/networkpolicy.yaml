@@ -1,9 +1,19 @@
-{{- if and (include "requorum.enabled" .) .Values.networkPolicy -}}
+{{- /* The ports that the pods may reach besides DNS. */}}
+{{- define "requorum.egressPorts" -}}
+{{- $v := .Values }}
 {{- $ports := list 2379 443 }}
-{{- if .Values.restore.enabled }}{{ $ports = append $ports 6443 }}{{ end }}
-{{- range .Values.egressPorts }}{{ $ports = append $ports (int .) }}{{ end }}
-{{- $endpoint := (or (.Values.store).s3 (.Values.store).azure dict).endpoint | default "" }}
-{{- with regexFind ":[0-9]+(/|$)" $endpoint | trimAll ":/" }}{{ $ports = append $ports (int .) }}{{ end -}}
+{{- if $v.restore.enabled }}{{ $ports = append $ports 6443 }}{{ end }}
+{{- range $v.egressPorts }}{{ $ports = append $ports (int .) }}{{ end }}
+
+{{- $store := or ($v.store).s3 ($v.store).azure dict }}
+{{- range $url := append ($v.etcd.endpoints | default list) ($store.endpoint | default "") }}
+  {{- $port := regexFind ":[0-9]+(/|$)" $url | trimAll ":/" | default (ternary "80" "443" (hasPrefix "http:" $url)) }}
+  {{- $ports = append $ports (int $port) }}
+{{- end }}
+{{- uniq $ports | toJson }}
+{{- end -}}
+
+{{- if and (include "requorum.enabled" .) .Values.networkPolicy -}}
 # In: the port of metrics and API, from namespaces that are labelled for it. Out: DNS, etcd, and HTTPS to stores.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -16,5 +26,5 @@ spec:
       ports: [{port: 9379}]
   egress:
     - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
-    - ports: [{port: {{ uniq $ports | join "}, {port: " }}}]
+    - ports: [{port: {{ include "requorum.egressPorts" . | fromJsonArray | join "}, {port: " }}}]
 {{- end }}
