@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
 func TestServeTellsAWrongEndpointFromAnOutage(t *testing.T) {
@@ -22,4 +23,8 @@ func TestServeTellsAWrongEndpointFromAnOutage(t *testing.T) {
 
 	s.Kill(t)
 	serve.WaitStderr(t, "problem=quorum")
+	serve.Kill(t)
+
+	s.typed("rm -r store/dcs", command.ExitOK)
+	s.start("serve").WaitStderr(t, "check the endpoints")
 }

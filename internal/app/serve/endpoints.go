@@ -10,19 +10,22 @@ import (
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 // An endpointWatch tells wrong endpoints from an outage, as long as no endpoint has ever answered.
 type endpointWatch struct {
 	target      check.Target
+	repo        *repository.Repository
 	configured  []string
 	hasAnswered bool
 
-	isLookedUp bool
-	unnamed    []string // the members of the newest backup that are not among the endpoints
+	isLookedUp  bool
+	hasNoBackup bool
+	unnamed     []string // the members of the newest backup that are not among the endpoints
 }
 
-// update replaces the problem of a lost quorum if the cluster serves at other addresses.
+// update corrects the problem of a lost quorum if the endpoints may be its cause.
 func (e *endpointWatch) update(ctx context.Context, out *daemon.Observation, o health.Observation) {
 	e.hasAnswered = e.hasAnswered || o.Answered()
 	if e.hasAnswered || !out.Down {
@@ -30,12 +33,25 @@ func (e *endpointWatch) update(ctx context.Context, out *daemon.Observation, o h
 	}
 
 	if !e.isLookedUp {
-		e.isLookedUp, e.unnamed = true, e.lookUp(ctx)
+		e.lookUp(ctx)
 	}
-	if len(e.unnamed) == 0 || !e.servesAtUnnamed(ctx) {
-		return
+	switch {
+	case e.hasNoBackup:
+		doubtEndpoints(out.Problems)
+	case len(e.unnamed) > 0 && e.servesAtUnnamed(ctx):
+		e.replaceOutage(out)
 	}
+}
 
+func doubtEndpoints(problems []problem.Problem) {
+	for i, p := range problems {
+		if p.Name == health.Quorum {
+			problems[i].First = "check the endpoints: none has answered yet, and no backup shows that they are right"
+		}
+	}
+}
+
+func (e *endpointWatch) replaceOutage(out *daemon.Observation) {
 	isOutage := func(p problem.Problem) bool { return p.Name == health.Quorum || p.Cause == health.Quorum }
 	out.Quorum = daemon.QuorumExists
 	out.Problems = append(slices.DeleteFunc(out.Problems, isOutage), problem.Problem{
@@ -48,10 +64,15 @@ func (e *endpointWatch) update(ctx context.Context, out *daemon.Observation, o h
 }
 
 // lookUp has its own time, because a store that hangs must not delay the alert of an outage.
-func (e *endpointWatch) lookUp(ctx context.Context) []string {
+func (e *endpointWatch) lookUp(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	return e.target.FindUnnamed(ctx, e.configured)
+
+	backups, err := e.repo.Marked(ctx)
+	e.isLookedUp, e.hasNoBackup = true, err == nil && len(backups) == 0
+	if len(backups) > 0 {
+		e.unnamed = e.target.FindUnnamed(ctx, e.configured)
+	}
 }
 
 func (e *endpointWatch) servesAtUnnamed(ctx context.Context) bool {

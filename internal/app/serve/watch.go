@@ -96,7 +96,7 @@ func (c clusterWork) watch() (daemon.Watcher, func(), error) {
 	var w daemon.Watcher = &watcher{name: name, client: client, tracker: health.NewTracker(name, thresholds),
 		names: c.Check.MemberNames, agents: configured, repo: c.Repository, log: log, quota: thresholds.Quota,
 		wentBack: c.wentBack, deletions: c.newDeletionWatch(client), losses: losses, missed: missed,
-		endpoints: endpointWatch{target: c.Check, configured: client.Endpoints()},
+		endpoints: endpointWatch{target: c.Check, repo: c.Repository, configured: client.Endpoints()},
 		runs:      runWatch{progress: c.progress, cluster: name, settle: thresholds.Streak},
 		accepted: func(o health.Observation) {
 			c.events.metrics.Observed(name, o)
