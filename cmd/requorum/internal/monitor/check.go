@@ -85,10 +85,20 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 	} else {
 		showCheck(env.App, c, t.Cluster.Objectives.ReadinessAge > 0)
 	}
+	if lacksBackups := c.LastBackup == nil && !c.Unread; lacksBackups {
+		warnOfOtherClusters(ctx, t)
+	}
 	if code := checkCodes[c.Worst()]; code != cli.CheckOK {
 		return cli.CodeError{Code: code}
 	}
 	return nil
+}
+
+// warnOfOtherClusters names the clusters that the stores have, because the name or the URL may be mistyped.
+func warnOfOtherClusters(ctx context.Context, t *wiring.Target) {
+	if others := t.AdviseOtherClusters(ctx); others != "" {
+		t.PrintNote("warning: %s", others)
+	}
 }
 
 // gatherCheck runs the check. Only a terminal shows anything meanwhile, because a monitoring system reads the first
