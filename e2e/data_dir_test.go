@@ -180,7 +180,12 @@ requorum restore --store b --key kept $spool --data-dir one 2>&1 | grep -e --ide
 requorum restore --store b --identity-file kept $spool --data-dir one >out
 up one 2379; eval "$(tail -1 out)" >next; cat next
 eval "$(tail -2 next)"
-requorum backup; requorum check`).Exits(t, command.ExitOK)
+requorum backup; requorum check
+
+# init on a further machine trusts the earlier signers, and the key file gets its own.
+mkdir third; cp kept third/requorum.key; cd third; requorum init dcs --store ../b --encrypt $spool
+mv requorum.key ../newest; cd ..; rm -r third requorum*
+requorum export --store b --identity-file newest -f db $spool`).Exits(t, command.ExitOK)
 }
 
 // A snapshot file needs no store, and etcd starts on a separate WAL. A call that may not sign, or may not write,

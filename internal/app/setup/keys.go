@@ -16,9 +16,9 @@ import (
 // EarlierKeys are those that an earlier init has left beside the configuration.
 type EarlierKeys struct {
 	Recipient string
+	Named     []config.Signer // all signers that the identity names
 	// SigningKey is the file of a signer that the identity names, or "".
 	SigningKey string
-	Signer     config.Signer
 }
 
 // FindEarlierKeys returns the keys that belong to an identity file, or nil if that file does not exist.
@@ -43,13 +43,13 @@ func FindEarlierKeys(identityFile string) (*EarlierKeys, error) {
 		return nil, fmt.Errorf("the recipient of %s is unknown", identityFile)
 	}
 
-	named, err := config.ReadSigners(nil, identity)
+	keys.Named, err = config.ReadSigners(nil, identity)
 	if err != nil {
 		return nil, err
 	}
-	for _, signer := range named {
+	for _, signer := range keys.Named {
 		if path := findSigningKey(filepath.Dir(identityFile), signer); path != "" {
-			keys.SigningKey, keys.Signer = path, signer
+			keys.SigningKey = path
 		}
 	}
 	return keys, nil

@@ -85,10 +85,20 @@ func provideKeys(a *cli.App, d *setup.Draft, f initFlags) error {
 
 	a.PrintNote("using the existing key %s", keyPath(a))
 	d.Recipients, d.IdentityFile = []string{earlier.Recipient}, keyName
-	if earlier.SigningKey == "" {
+	switch {
+	case len(earlier.Named) == 0:
 		return createNamedSigner(a, d)
+	case earlier.SigningKey != "":
+		d.SigningKey, d.Signers = filepath.Base(earlier.SigningKey), earlier.Named
+		return nil
 	}
-	d.SigningKey, d.Signers = filepath.Base(earlier.SigningKey), []config.Signer{earlier.Signer}
+
+	// This machine takes the place of another one, whose backups must stay trusted.
+	if err := createSigner(a, d); err != nil {
+		return err
+	}
+	recordSigner(a, keyPath(a), d.Signers[0])
+	d.Signers = append(d.Signers, earlier.Named...)
 	return nil
 }
 
