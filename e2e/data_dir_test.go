@@ -169,11 +169,11 @@ func TestDataDirAfterTheMachineOfTheBackupsIsLost(t *testing.T) {
 	inPrivate(t, `
 export HOME=$PWD XDG_CACHE_HOME=; spool="--spool-dir $PWD/s --allow-tmpfs-spool"
 up one 2379; requorum init dcs --store b --encrypt $spool; kill -9 $!; wait $! || true
-mv requorum.key kept; rm -r one requorum*
+mv requorum.key kept; rm -r one requorum?*
 
 # The key of another cluster, and the flag for the key of a certificate.
 up two 2379; requorum init dcs --store c --encrypt $spool; kill -9 $!; wait $! || true
-mv requorum.key other; rm -r two requorum*
+mv requorum.key other; rm -r two requorum?*
 requorum restore --store b --identity-file other $spool --data-dir one 2>&1 | grep 'that of another cluster'
 requorum restore --store b --key kept $spool --data-dir one 2>&1 | grep -e --identity-file
 
@@ -184,7 +184,7 @@ requorum backup; requorum check
 
 # init on a further machine trusts the earlier signers, and the key file gets its own.
 mkdir third; cp kept third/requorum.key; cd third; requorum init dcs --store ../b --encrypt $spool
-mv requorum.key ../newest; cd ..; rm -r third requorum*
+mv requorum.key ../newest; cd ..; rm -r third requorum?*
 requorum export --store b --identity-file newest -f db $spool`).Exits(t, command.ExitOK)
 }
 
