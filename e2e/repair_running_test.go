@@ -107,14 +107,19 @@ func TestCauseDeletedFiles(t *testing.T) {
 	for name, c := range map[string]struct {
 		files   string
 		members int
-	}{"all databases": {"snap/db", 3}, "one log": {"wal/*.wal", 1}, "all logs": {"wal/*.wal", 3}} {
+		code    int // of config check
+	}{
+		"all databases": {"snap/db", 3, command.ExitUsage},
+		"one log":       {"wal/*.wal", 1, command.ExitPartly},
+		"all logs":      {"wal/*.wal", 3, command.ExitPartly},
+	} {
 		t.Run(name, func(t *testing.T) {
 			s, want := newSiteAheadOfBackup(t, etcdtest.Options{})
 			for _, m := range s.Members[:c.members] {
 				command.Run(t, command.Options{Dir: m.DataDir}, "sh", "-c", "rm member/"+c.files).Exits(t, command.ExitOK)
 			}
 
-			s.run("config", "check").Exits(t, command.ExitUsage, "is deleted: do not stop or restart it")
+			s.run("config", "check").Exits(t, c.code, "is deleted: do not stop or restart it")
 
 			choices := s.mustLeaveCause(diagnosis.FilesDeleted, command.ExitError).Otherwise
 			last := choices[len(choices)-1] // it needs no etcdctl
