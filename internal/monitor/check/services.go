@@ -53,6 +53,23 @@ func (t Target) FindServices(ctx context.Context, c *Result) (seen []changes.Sig
 	return seen
 }
 
+// sinceLastChoice leaves out the traces from before a person has chosen between two writers, and has stopped one.
+func (t Target) sinceLastChoice(ctx context.Context, seen []changes.Sighting) []changes.Sighting {
+	repo, err := t.Repository(ctx)
+	if err != nil || len(seen) == 0 {
+		return seen
+	}
+
+	lines, _ := repo.Lines(ctx) // check reports such a store
+	for _, line := range lines {
+		if line.Sole {
+			chosenBy := line.Time.Add(time.Second) // its time is rounded down
+			seen = slices.DeleteFunc(seen, func(s changes.Sighting) bool { return s.Time.Before(chosenBy) })
+		}
+	}
+	return seen
+}
+
 // findRivals returns the last two machines if their services work side by side. A service that was moved has all of its
 // traces before those of its successor. seen is sorted by time.
 func findRivals(seen []changes.Sighting) (first, second string) {
@@ -81,7 +98,7 @@ func (t Target) checkService(ctx context.Context, c *Result) {
 	if !t.HasOneService || isInHurry {
 		return
 	}
-	if first, second := findRivals(t.FindServices(ctx, c)); first != "" {
+	if first, second := findRivals(t.sinceLastChoice(ctx, t.FindServices(ctx, c))); first != "" {
 		c.warn(twoServices, "the services on "+first+" and "+second+" both work for this cluster, and send each alert twice",
 			advice.Run("check", t.Name).After("stop one of them, as with systemctl disable --now requorum"))
 	}
