@@ -176,8 +176,13 @@ func (s *Service) reportAlert(a Alert) {
 	case slices.ContainsFunc(Kinds, isRunProblem):
 		level = slog.LevelDebug // the run has logged it
 	}
-	s.o.Log.Log(context.Background(), level, text, "cluster", a.Cluster, "problem", a.Name,
-		"severity", string(a.Severity), "what", a.What)
+
+	fields := []slog.Attr{slog.String("cluster", a.Cluster), slog.String("problem", a.Name),
+		slog.String("severity", string(a.Severity)), slog.String("what", a.What)}
+	if isOpen := level == slog.LevelWarn; isOpen && a.First != "" {
+		fields = append(fields, slog.String("first", a.First))
+	}
+	s.o.Log.LogAttrs(context.Background(), level, text, fields...)
 }
 
 // Run serves until ctx ends. Then it begins no more runs, and current runs have the grace time to end before they are
