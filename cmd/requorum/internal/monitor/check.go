@@ -77,6 +77,9 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 		t.SuggestKey()
 	}
 	completeAdvice(t, c.Problems)
+	if lacksBackups := c.LastBackup == nil && !c.Unread; lacksBackups {
+		nameOtherClusters(ctx, t, c.Problems)
+	}
 
 	if env.JSON() {
 		if err := env.PrintJSON(c); err != nil {
@@ -85,20 +88,28 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 	} else {
 		showCheck(env.App, c, t.Cluster.Objectives.ReadinessAge > 0)
 	}
-	if lacksBackups := c.LastBackup == nil && !c.Unread; lacksBackups {
-		warnOfOtherClusters(ctx, t)
-	}
 	if code := checkCodes[c.Worst()]; code != cli.CheckOK {
 		return cli.CodeError{Code: code}
 	}
 	return nil
 }
 
-// warnOfOtherClusters names the clusters that the stores have, because the name or the URL may be mistyped.
-func warnOfOtherClusters(ctx context.Context, t *wiring.Target) {
-	if others := t.AdviseOtherClusters(ctx); others != "" {
-		t.PrintNote("warning: %s", others)
+// nameOtherClusters explains a missing backup with the other clusters that the stores have, because the name or the
+// URL may be mistyped. The corrected call is offered before a backup, which would begin separate ones.
+func nameOtherClusters(ctx context.Context, t *wiring.Target, problems []check.Entry) {
+	i := slices.IndexFunc(problems, func(p check.Entry) bool { return p.Name == health.RPO && p.Offer != nil })
+	if i < 0 {
+		return
 	}
+	others, corrections := wiring.OfferOtherClusters(ctx, t)
+	if len(corrections) == 0 {
+		return
+	}
+
+	p := &problems[i]
+	p.What = others
+	p.Offer = advice.Of(slices.Concat(corrections, p.Offer.Choices)...)
+	p.Advice, p.Brief = p.Offer.Sentence(), p.Offer
 }
 
 // gatherCheck runs the check. Only a terminal shows anything meanwhile, because a monitoring system reads the first

@@ -41,20 +41,12 @@ func (t *Target) AddOtherClusters(ctx context.Context, err error) error {
 		err = fmt.Errorf("%w; %s", err, others.describe())
 	}
 
-	var choices []advice.Choice
-	for _, near := range others.nearby {
-		repeated := t.Repeat(advice.Each("--store", near.url), "store")
-		choices = append(choices, advice.Paste(repeated).OnlyIf("you mean the backups of "+near.describeClusters()))
-	}
-	if corrected, ok := others.correctName(t); ok {
-		choices = append(choices, corrected)
-	}
+	choices := others.correctCall(t)
 	if len(choices) == 0 && !t.UsesFlags() { // no other command would get --store
 		choices = append(choices, advice.After("correct --store, or the name of the cluster"))
 	}
 	if len(choices) == 0 && len(others.paths) > 0 {
-		list := advice.RunGlobal("list").With(advice.Each("--store", others.urls...)...)
-		choices = append(choices, list.Noting("shows the backups of all clusters"))
+		choices = append(choices, others.offerList())
 	}
 	if len(choices) == 0 {
 		return err
@@ -70,6 +62,21 @@ func (t *Target) AdviseOtherClusters(ctx context.Context) string {
 		return ""
 	}
 	return others.describe()
+}
+
+// OfferOtherClusters returns the text of [Target.AdviseOtherClusters], and the calls that may have been meant. It
+// returns no calls if no other cluster was found.
+func OfferOtherClusters(ctx context.Context, t *Target) (string, []advice.Choice) {
+	others, isAbsent := findOtherClusters(ctx, t)
+	if !isAbsent {
+		return "", nil
+	}
+
+	choices := others.correctCall(t)
+	if len(choices) == 0 && len(others.paths) > 0 {
+		choices = append(choices, others.offerList())
+	}
+	return others.describe(), choices
 }
 
 // otherClusters is what stores have in the place of the cluster that a call names.
@@ -100,6 +107,23 @@ func (o otherClusters) describe() string {
 		}
 	}
 	return "there is no backup of any cluster in " + where + ": " + cmp.Or(strings.Join(hints, "; "), "check the URL")
+}
+
+// correctCall returns the present call for each nearby store, and for the only cluster in the stores.
+func (o otherClusters) correctCall(t *Target) (choices []advice.Choice) {
+	for _, near := range o.nearby {
+		repeated := t.Repeat(advice.Each("--store", near.url), "store")
+		choices = append(choices, advice.Paste(repeated).OnlyIf("you mean the backups of "+near.describeClusters()))
+	}
+	if corrected, ok := o.correctName(t); ok {
+		choices = append(choices, corrected)
+	}
+	return choices
+}
+
+func (o otherClusters) offerList() advice.Choice {
+	list := advice.RunGlobal("list").With(advice.Each("--store", o.urls...)...)
+	return list.Noting("shows the backups of all clusters")
 }
 
 // correctName returns the present call for the only cluster in the stores, if the call names another one.
