@@ -207,7 +207,7 @@ requorum export -f db; rm requorum.yaml; requorum backup --store plain $spool; c
 user='setpriv --reuid 12345 --regid 12345 --clear-groups'
 $user requorum restore --store plain --spool-dir own --allow-tmpfs-spool --data-dir one >out
 as=$user up one 2379; last; grep -q 'permission denied' out
-cp one/member/requorum.restore .; user= last; quiet --store plain $spool; lose
+cp one/member/requorum.restore .; user= last; grep -q "restore is recorded" out; quiet --store plain $spool; lose
 
 requorum restore --from file:db --target-version 3.7.0 $spool --data-dir one >out
 up one 2379; requorum restore --decision one/member/requorum.restore $spool`).Exits(t, command.ExitOK)

@@ -52,8 +52,8 @@ func (k RecoveredKeys) Write() (err error) {
 // DescribeNewSigner returns what a person must save so that a later recovery trusts the backups of this machine.
 func DescribeNewSigner(identityFile string, signer config.Signer) string {
 	if identity, _ := disk.ReadFile(identityFile); bytes.Contains(identity, []byte(signer)) {
-		return "Copy " + identityFile + " to its safe place again, because it names the new signer. Overwrite no " +
-			"earlier copy."
+		return "Copy " + identityFile + " to its safe place again, and keep the earlier copy. The file now names the " +
+			"key that signs new backups."
 	}
 	return "Keep the new signer beside your key, and give it to a recovery with --signer: " + string(signer)
 }

@@ -126,7 +126,7 @@ func (r *review) inspect(ctx context.Context, store string, revision int64) find
 		}
 		return finding{}
 	}
-	return finding{lacks: fmt.Errorf("the changes follow no backup in store %s", store), needsBackup: true}
+	return finding{lacks: fmt.Errorf("store %s has no good backup since capture began", store), needsBackup: true}
 }
 
 // hasUsers reports whether a backup has the present users and roles.

@@ -143,7 +143,7 @@ func noteLines(a *cli.App, snaps []catalog.Snapshot) {
 			a.PrintNote("warning: the copy of %s in store %s is damaged", s.ID, strings.Join(s.Damaged, " and "))
 		}
 		if s.SavedFor != "" {
-			a.PrintNote("%s was saved: %s", s.ID, safetext.Line(s.SavedFor))
+			a.PrintNote("%s is a safety copy: %s", s.ID, safetext.Line(s.SavedFor))
 		} else if old, ok := newest[s.Line]; !ok || !s.Time.Before(old.Time) { // in one second, the later counts
 			newest[s.Line] = s
 		}
@@ -151,7 +151,7 @@ func noteLines(a *cli.App, snaps []catalog.Snapshot) {
 	if len(newest) < 2 {
 		return
 	}
-	a.PrintNote("%d lines of history; the newest backup of each:", len(newest))
+	a.PrintNote("%d lines of history (a restore begins a new one); the newest backup of each:", len(newest))
 	byTime := func(x, y catalog.Snapshot) int { return x.Time.Compare(y.Time) }
 	for _, s := range slices.SortedFunc(maps.Values(newest), byTime) {
 		note := ""

@@ -75,7 +75,7 @@ func backupNotes(r listed, all []listed) string {
 	case r.Imported:
 		notes = append(notes, "import")
 	case !r.Current && differ(func(other listed) bool { return other.Cluster != r.Cluster || other.Line == r.Line }):
-		notes = append(notes, "other line")
+		notes = append(notes, "other history")
 	}
 	if !r.Encrypted && differ(func(other listed) bool { return !other.Encrypted }) {
 		notes = append(notes, "unencrypted")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -33,6 +34,9 @@ type screenLog struct {
 // detailKeys are the attributes that a screen does not show of an ordinary event.
 var detailKeys = []string{"run", "due", "late", "attempt", "stream", "after", "role", "version"}
 
+// lineBreak matches the end of a line in an error, with the indent of the next one.
+var lineBreak = regexp.MustCompile(`\n *`)
+
 func (l screenLog) Enabled(_ context.Context, level slog.Level) bool { return level >= l.level }
 
 func (l screenLog) Handle(_ context.Context, r slog.Record) error {
@@ -45,7 +49,7 @@ func (l screenLog) Handle(_ context.Context, r slog.Record) error {
 			return nil
 		case isOrdinary && slices.Contains(detailKeys, a.Key):
 		case a.Key != "" && a.Value.String() != "":
-			values = append(values, a.Key+"="+a.Value.Resolve().String())
+			values = append(values, a.Key+"="+lineBreak.ReplaceAllString(a.Value.Resolve().String(), " "))
 		}
 	}
 

@@ -14,9 +14,9 @@ func TestScreenLogShortensOnlyOrdinaryEvents(t *testing.T) {
 
 	(&StageLog{Log: log}).Done("upload", "")
 	log.Info("run is done", "backup", "b1")
-	log.Warn("it is slow", stageKey, "upload")
+	log.Warn("it is slow", stageKey, "upload", "why", "a:\n  b")
 
-	want := regexp.MustCompile(`^\S+ run is done: backup=b1\n\S+ warning: it is slow: run=r1, stage=upload\n$`)
+	want := regexp.MustCompile(`^\S+ run is done: backup=b1\n\S+ warning: it is slow: run=r1, stage=upload, why=a: b\n$`)
 	if !want.MatchString(screen.String()) {
 		t.Errorf("the screen shows:\n%s", &screen)
 	}

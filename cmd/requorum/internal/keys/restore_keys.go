@@ -41,11 +41,14 @@ func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 		SuggestFor: []string{"undelete"},
 		Short:      "Put deleted keys back into the running cluster",
 		Long: `Compares keys of a past state with the running cluster, shows what it would write, asks, and writes. It
-creates missing keys; --overwrite also resets changed ones. A key that somebody changes meanwhile stays as
-it is. After an interruption, the same command continues. Keys with a lease stay as they are, and so do
-Patroni's own keys except config. So does a key that may have changed between the last known state and the
-one of --at (exit code 3). The keys are saved first, for 30 days. The last line is the command that undoes
-the writes. Without --at, --overwrite and --exact, a missing KEY gets its last stored value.`,
+creates missing keys; --overwrite also resets changed ones. Without --at, --overwrite and --exact, a missing
+KEY gets its last stored value.
+
+It skips keys with a lease, Patroni's own keys except config, and keys that somebody changes meanwhile. If
+the value of a key at --at is not certain, it skips that key, too, and exits with 3.
+
+The present keys are saved first, for 30 days. The last line is the command that undoes the writes. After an
+interruption, repeat the same command.`,
 		Example: `  requorum restore-keys dcs /app/config
   requorum restore-keys dcs /app/ --prefix --at "2h ago"
   requorum restore-keys default /app/config --store /mnt/backups`,

@@ -175,6 +175,8 @@ func (c hostlessCall) showFinished(t *wiring.Target, cluster string, report rest
 		c.showUnrecorded(t, report.Unrecorded, r)
 	case r.Repository != nil && !r.MayBackUp:
 		c.say("The restore is recorded. Unless the service runs, take a backup now, in your usual way.")
+	case r.Repository != nil:
+		c.say("The restore is recorded.")
 	}
 
 	if t.JSON() {

@@ -106,8 +106,7 @@ func recordSigner(a *cli.App, identity string, signer config.Signer) {
 	switch {
 	case bytes.Contains(text, []byte(signer)):
 	case bytes.Contains(text, []byte("AGE-SECRET-KEY-")) && rotation.Append(identity, "\n"+signer.Comment()) == nil:
-		a.PrintNote("IMPORTANT: Copy %s to its safe place again, because it names the new signer. Overwrite no "+
-			"earlier copy.", identity)
+		a.PrintNote("IMPORTANT: %s", setup.DescribeNewSigner(identity, signer))
 	default:
 		printSigner(a, signer)
 	}
