@@ -184,6 +184,22 @@ func TestRanges(t *testing.T) {
 	}
 }
 
+func TestRangeLastsUntilTheNewestBackup(t *testing.T) {
+	f := newFixture(t, time.Second)
+	f.fill("a", 2, 9)
+	quiet := f.backup(9)
+	quiet.Time = quiet.Time.Add(time.Hour)
+	backups := []catalog.Snapshot{f.backup(5), quiet}
+	ranges := catalog.FindRanges(lines, backups, func(b catalog.Snapshot) (catalog.Moment, bool) {
+		return catalog.Moment{Time: b.Time, Revision: b.Revision}, true
+	})
+
+	all := f.list().AddTo(ranges, backups)
+	if newest := all[len(all)-1]; newest.First != 5 || newest.Last != 9 || !newest.Until.Equal(quiet.Time) {
+		t.Errorf("got %+v, want revisions 5 to 9 until %s", newest, quiet.Time)
+	}
+}
+
 // counting counts what is listed, and refuses the deletions after the first ones.
 type counting struct {
 	storage.Store

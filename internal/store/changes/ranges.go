@@ -51,6 +51,12 @@ func (l Listing) addStream(ranges catalog.Ranges, s *Stream, backups catalog.Tim
 
 // overlay returns the ranges of a line with one that replaces their revisions.
 func overlay(ranges catalog.Ranges, top catalog.Range) catalog.Ranges {
+	for _, r := range ranges { // a backup of a quiet cluster sees the last revision later than its change
+		if endsAlike := r.State == top.State && r.Last == top.Last; endsAlike && r.Until.After(top.Until) {
+			top.Until = r.Until
+		}
+	}
+
 	parts := catalog.Ranges{top}
 	for _, r := range ranges {
 		before, after := r, r
