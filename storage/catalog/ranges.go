@@ -119,12 +119,15 @@ func (all Ranges) Summary() string {
 	for _, r := range all[:len(all)-1] {
 		count[r.State]++
 	}
+
+	earlier := Count(count[RangeExact], "earlier range")
 	switch {
 	case count[RangeUnknown] > 0:
 		return text + "; not all earlier ranges were read"
+	case count[RangeExact] > 0 && count[RangeGap] > 0:
+		return fmt.Sprintf("%s; also %s, with %s", text, earlier, Count(count[RangeGap], "gap"))
 	case count[RangeExact] > 0:
-		return fmt.Sprintf("%s; before that %s and %s", text, Count(count[RangeExact], "range"),
-			Count(count[RangeGap], "gap"))
+		return text + "; also " + earlier
 	}
 	return text
 }

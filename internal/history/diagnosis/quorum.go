@@ -346,7 +346,7 @@ func (c *cluster) describeLoss() Cause {
 		restore = restore.losing("any writes that no store has")
 	} else if !c.hasEnoughWitnesses() {
 		without := c.votersWith(func(v voter) bool { return !v.isWitness() })
-		restore = restore.losing("any writes that only " + list(without) + " had, and no store has")
+		restore = restore.losing("any unsaved writes that only " + list(without) + " had")
 	}
 	switch what := strings.Join(found, "; "); {
 	case whole < lineage.Majority(c.size) || !c.mayRunAsItIs():

@@ -41,8 +41,10 @@ func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 		SuggestFor: []string{"undelete"},
 		Short:      "Put deleted keys back into the running cluster",
 		Long: `Compares keys of a past state with the running cluster, shows what it would write, asks, and writes. It
-creates missing keys; --overwrite also resets changed ones. Without --at, --overwrite and --exact, a missing
-KEY gets its last stored value.
+creates missing keys; --overwrite also resets changed ones.
+
+By default, a missing KEY gets its last stored value. With --prefix, --all-keys, --overwrite or --exact, the
+default is the newest backup, without captured changes. --at selects another state.
 
 It skips keys with a lease, Patroni's own keys except config, and keys that somebody changes meanwhile. If
 the value of a key at --at is not certain, it skips that key, too, and exits with 3.
@@ -80,8 +82,7 @@ interruption, repeat the same command.`,
 	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
 	wiring.AddAt(cmd, &f.At)
-	flags.Lookup("at").Usage = "`REVISION`, moment such as \"2h ago\", or backup ID (default the newest backup, " +
-		"without captured changes)"
+	flags.Lookup("at").Usage = "`REVISION`, moment such as \"2h ago\", or backup ID (default: see above)"
 	flags.BoolVar(&f.Overwrite, "overwrite", false, "also reset keys that have another value by now")
 	flags.BoolVar(&f.Exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")
 	flags.StringVar(&f.undo, "undo", "", "undo the run that saved its keys under this `ID`")
