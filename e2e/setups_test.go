@@ -94,7 +94,7 @@ requorum restore dcs --yes; put YmJi; kill $(pgrep -x etcd); timeout 60 pidwait 
 advice=$(requorum restore dcs --empty --yes 2>&1 | grep -o 'requorum -c .* --from .*' | tail -n 1)
 eval "$advice --plan"; test ! -e ran
 requorum restore dcs --at latest --yes; requorum runs prune dcs
-requorum get dcs bbb --at $(requorum list dcs 2>&1 | awk '/was saved/ {print $1}')`).Exits(t, command.ExitOK)
+requorum get dcs bbb --at $(requorum list dcs 2>&1 | awk '/is a safety copy/ {print $1}')`).Exits(t, command.ExitOK)
 		})
 	}
 }

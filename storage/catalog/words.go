@@ -25,6 +25,8 @@ func Count[N int | int64](n N, what string) string {
 	case n == 1:
 	case strings.HasSuffix(what, "x"):
 		what += "es"
+	case strings.HasSuffix(what, "copy"):
+		what = strings.TrimSuffix(what, "y") + "ies"
 	default:
 		what += "s"
 	}

@@ -143,7 +143,7 @@ func noteLines(a *cli.App, snaps []catalog.Snapshot) {
 			a.PrintNote("warning: the copy of %s in store %s is damaged", s.ID, strings.Join(s.Damaged, " and "))
 		}
 		if s.SavedFor != "" {
-			a.PrintNote("%s is an undo record: %s", s.ID, safetext.Line(s.SavedFor))
+			a.PrintNote("%s is a safety copy: %s", s.ID, safetext.Line(s.SavedFor))
 		} else if old, ok := newest[s.Line]; !ok || !s.Time.Before(old.Time) { // in one second, the later counts
 			newest[s.Line] = s
 		}

@@ -108,7 +108,7 @@ func commonFacts(rows []listed) string {
 
 	text := catalog.Count(len(rows)-saved, "backup")
 	if saved > 0 {
-		text += " and " + catalog.Count(saved, "undo record")
+		text += " and " + catalog.Count(saved, "safety copy")
 	}
 	text += " of " + strings.Join(clusters, ", ") + " in " + strings.Join(stores, ",")
 	switch {
