@@ -18,8 +18,8 @@ func Size(n int64) string {
 	return fmt.Sprintf("%.1f %cB", f, "kMGTP"[exp])
 }
 
-// Count returns a number with its noun: 1 leased key, 2 leased keys, 3 prefixes. The plural has "s", or "es" after an
-// x.
+// Count returns a number with its noun: 1 leased key, 2 leased keys, 3 prefixes, 4 safety copies. It knows no other
+// form of the plural.
 func Count[N int | int64](n N, what string) string {
 	switch {
 	case n == 1:

@@ -14,6 +14,9 @@ func TestWords(t *testing.T) {
 			t.Errorf("%d: %q, want %q", n, got, want)
 		}
 	}
+	if got := Count(4, "safety copy"); got != "4 safety copies" {
+		t.Error(got)
+	}
 	if got := Count(int64(3), "leased prefix"); got != "3 leased prefixes" {
 		t.Errorf("%q", got)
 	}
