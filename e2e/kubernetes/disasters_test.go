@@ -20,6 +20,12 @@ func newBackedUpLab(t *testing.T, controlPlanes int) (*lab, *node) {
 	l := newLab(t, controlPlanes, 0)
 	l.deploy(t)
 	n := l.cp[0]
+
+	// A restore frees a Lease only if the backup lists the pods of its program, and a new kubelet lists them late.
+	for _, program := range []string{"kube-controller-manager", "kube-scheduler"} {
+		n.kubectl(t, "wait", "-n", "kube-system", "pod", program+"-"+n.name, "--for", "create", "--timeout", "4m")
+	}
+
 	n.requorum(t, "init", "dcs", "--store", shared+"/store", "--encrypt").Exits(t, command.ExitOK)
 	return l, n
 }

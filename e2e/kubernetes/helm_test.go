@@ -147,7 +147,7 @@ func (p *podsLab) testWithBucket(t *testing.T) {
 	setSecretKey("requorum-restore", "wrong")
 	p.sh(t, helm+"upgrade requorum "+chart+" --wait --reuse-values -f "+shared+"/testdata/bucket.yaml")
 	p.sh(t, enforcePolicy)
-	p.helmTest(t).Exits(t, 1, "stores.main.s3.bucket", "SignatureDoesNotMatch") // from the last step
+	p.helmTest(t).Exits(t, 1, "stores.main.s3.bucket", "secret key is wrong") // from the last step
 
 	setSecretKey("requorum-restore", "dummy")
 	p.helmTest(t).Exits(t, command.ExitOK, "data      proven", "hosts     proven")
