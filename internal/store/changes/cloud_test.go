@@ -167,3 +167,39 @@ func TestAzureLearnsItsImmutability(t *testing.T) {
 		}
 	})
 }
+
+// A join whose deletions were refused is tried again at each expiry, for as long as the lock lasts.
+func TestRefusedJoinIsRepeatedWithFewReads(t *testing.T) {
+	mock := cloud.Start(t, cloud.Options{Immutable: 30 * day})
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, time.Second)
+		f.use(inAzure(mock.URL))
+		f.fill("a", 2, 40)
+		expireAfter := func(wait time.Duration) (reads int) {
+			time.Sleep(wait)
+			mock.Counts()
+			r := Retention{Listing: f.list(), Backups: []catalog.Snapshot{f.backup(1)}, Keep: Forever, Now: start}
+			_, err := r.Apply(t.Context(), false)
+			f.must(err)
+
+			requests, _ := mock.Counts()
+			for kind, count := range requests {
+				if strings.HasPrefix(kind, "get") {
+					reads += count
+				}
+			}
+			return reads
+		}
+
+		expireAfter(time.Hour)
+		if reads := expireAfter(time.Hour); reads == 0 || reads > 5 {
+			t.Errorf("the second attempt has read %d objects, want 1 to 5", reads)
+		}
+
+		expireAfter(30 * day)
+		l := f.list()
+		if c, err := f.read(l, 2); err != nil || c.Last != 40 || len(l.Streams[0].Objects) != 2 {
+			t.Errorf("after the lock, %d objects reach %d: %v", len(l.Streams[0].Objects), c.Last, err)
+		}
+	})
+}

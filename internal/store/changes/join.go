@@ -47,10 +47,38 @@ func (a *Archive) joinListed(ctx context.Context, s *Stream, listed []Object) er
 	objects, err := a.resolve(ctx, s, listed)
 	for _, group := range groups(objects, s.End().Last) {
 		if err == nil {
+			group, err = a.removeOneLeftover(ctx, s, group)
+		}
+		if err == nil {
 			err = a.join(ctx, s, group)
 		}
 	}
 	return err
+}
+
+// removeOneLeftover removes one object that an earlier join has left beside its result, and returns the others. So a
+// store that still refuses deletions shows that before all of them are read again. Only this refusal is an error.
+func (a *Archive) removeOneLeftover(ctx context.Context, s *Stream, group []Object) ([]Object, error) {
+	part := *s
+	part.Objects = group
+	overlaps := part.contested()
+	if len(overlaps) < 2 {
+		return group, nil
+	}
+
+	pair := overlaps[0]
+	joined, leftover := pair[0], pair[1] // a listing has the larger one first
+	if isContained := leftover.IsWithin(joined.Span) && leftover.Span != joined.Span; !isContained {
+		return group, nil
+	}
+
+	switch err := a.join(ctx, s, pair[:]); {
+	case errors.Is(err, storage.ErrLocked) || errors.Is(err, storage.ErrDenied):
+		return group, err
+	case err != nil: // the whole group may make up for it
+		return group, nil
+	}
+	return slices.DeleteFunc(slices.Clone(group), func(o Object) bool { return o.Label == leftover.Label }), nil
 }
 
 // join replaces consecutive objects of one store by one. Unsigned segments must not replace signed ones.
