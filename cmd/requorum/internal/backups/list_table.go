@@ -64,7 +64,7 @@ func backupNotes(r listed, all []listed) string {
 		notes = append(notes, "kept")
 	}
 	if r.DeleteAt != nil {
-		notes = append(notes, "expires "+r.DeleteAt.Format("Jan 2"))
+		notes = append(notes, "until "+r.DeleteAt.Format("Jan 2"))
 	}
 	differ := func(same func(other listed) bool) bool {
 		return slices.ContainsFunc(all, func(other listed) bool { return !same(other) })
