@@ -196,7 +196,9 @@ func TestRefusedJoinIsRepeatedWithFewReads(t *testing.T) {
 			t.Errorf("the second attempt has read %d objects, want 1 to 5", reads)
 		}
 
-		expireAfter(30 * day)
+		if reads := expireAfter(30 * day); reads > 50 {
+			t.Errorf("the removal of 38 leftovers has read %d objects, want about one for each", reads)
+		}
 		l := f.list()
 		if c, err := f.read(l, 2); err != nil || c.Last != 40 || len(l.Streams[0].Objects) != 2 {
 			t.Errorf("after the lock, %d objects reach %d: %v", len(l.Streams[0].Objects), c.Last, err)

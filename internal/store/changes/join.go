@@ -88,10 +88,8 @@ func (a *Archive) join(ctx context.Context, s *Stream, group []Object) error {
 	if objectlock.Is(ctx, store.Store, s.Key(group[len(group)-1].Label)) {
 		return storage.ErrLocked
 	}
-	for _, o := range part.contested() {
-		if err := a.refuseClash(ctx, s, o); err != nil {
-			return err
-		}
+	if err := a.refuseClash(ctx, s, part.contested()...); err != nil {
+		return err
 	}
 	// Without the right to delete, each run would add a copy. This mark does not exist.
 	if err := store.Delete(ctx, s.Key(group[len(group)-1].Label)+failedSuffix); err != nil {
@@ -108,19 +106,25 @@ func (a *Archive) join(ctx context.Context, s *Stream, group []Object) error {
 var errClash = errors.New("a revision is in two different segments")
 
 // refuseClash returns errClash for such objects, or another error if that is unknown. It needs no identity.
-func (a *Archive) refuseClash(ctx context.Context, s *Stream, o overlap) error {
-	var segments [2][]segment
-	for i := range o {
-		intact, err := a.Signed().get(ctx, s, o[i], io.Discard, 0)
-		if err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, errUnsigned) {
-			return err
-		}
-		segments[i] = intact
-	}
+func (a *Archive) refuseClash(ctx context.Context, s *Stream, overlaps ...overlap) error {
+	segments := map[Object][]segment{} // a joined object overlaps each of its leftovers
+	for _, pair := range overlaps {
+		for _, o := range pair {
+			if _, isRead := segments[o]; isRead {
+				continue
+			}
 
-	for _, g := range segments[0] {
-		if slices.ContainsFunc(segments[1], g.clashes) {
-			return errClash
+			intact, err := a.Signed().get(ctx, s, o, io.Discard, 0)
+			if err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, errUnsigned) {
+				return err
+			}
+			segments[o] = intact
+		}
+
+		for _, g := range segments[pair[0]] {
+			if slices.ContainsFunc(segments[pair[1]], g.clashes) {
+				return errClash
+			}
 		}
 	}
 	return nil
