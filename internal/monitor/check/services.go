@@ -56,7 +56,7 @@ func (t Target) FindServices(ctx context.Context, c *Result) (seen []changes.Sig
 // sinceLastChoice leaves out the traces from before a person has chosen between two writers, and has stopped one.
 func (t Target) sinceLastChoice(ctx context.Context, seen []changes.Sighting) []changes.Sighting {
 	repo, err := t.Repository(ctx)
-	if err != nil || len(seen) == 0 {
+	if err != nil {
 		return seen
 	}
 
@@ -98,7 +98,12 @@ func (t Target) checkService(ctx context.Context, c *Result) {
 	if !t.HasOneService || isInHurry {
 		return
 	}
-	if first, second := findRivals(t.sinceLastChoice(ctx, t.FindServices(ctx, c))); first != "" {
+
+	seen := t.FindServices(ctx, c)
+	if first, _ := findRivals(seen); first == "" {
+		return // fewer traces show no rivals either, so the lines are not listed again
+	}
+	if first, second := findRivals(t.sinceLastChoice(ctx, seen)); first != "" {
 		c.warn(twoServices, "the services on "+first+" and "+second+" both work for this cluster, and send each alert twice",
 			advice.Run("check", t.Name).After("stop one of them, as with systemctl disable --now requorum"))
 	}
