@@ -43,14 +43,14 @@ func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 		Long: `Compares keys of a past state with the running cluster, shows what it would write, asks, and writes. It
 creates missing keys; --overwrite also resets changed ones.
 
-By default, a missing KEY gets its last stored value. With --prefix, --all-keys, --overwrite or --exact, the
-default is the newest backup, without captured changes. --at selects another state.
+Without --at, a missing KEY gets its last stored value. With --prefix, --all-keys, --overwrite or --exact,
+the values come from the newest backup instead, without captured changes.
 
-It skips keys with a lease, Patroni's own keys except config, and keys that somebody changes meanwhile. If
-the value of a key at --at is not certain, it skips that key, too, and exits with 3.
+The command skips keys with a lease, Patroni's own keys except config, and keys that somebody changes
+meanwhile. It also skips keys whose past value is uncertain, and then exits with 3.
 
-The present keys are saved first, for 30 days. The last line is the command that undoes the writes. After an
-interruption, repeat the same command.`,
+The present keys are saved first, for 30 days. The output ends with the command that undoes the writes.
+After an interruption, repeat the same command.`,
 		Example: `  requorum restore-keys dcs /app/config
   requorum restore-keys dcs /app/ --prefix --at "2h ago"
   requorum restore-keys default /app/config --store /mnt/backups`,
@@ -82,7 +82,8 @@ interruption, repeat the same command.`,
 	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
 	wiring.AddAt(cmd, &f.At)
-	flags.Lookup("at").Usage = "`REVISION`, moment such as \"2h ago\", or backup ID (default: see above)"
+	flags.Lookup("at").Usage = "`REVISION`, moment such as \"2h ago\", or backup ID (default: last stored value, " +
+		"or newest backup)"
 	flags.BoolVar(&f.Overwrite, "overwrite", false, "also reset keys that have another value by now")
 	flags.BoolVar(&f.Exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")
 	flags.StringVar(&f.undo, "undo", "", "undo the run that saved its keys under this `ID`")
