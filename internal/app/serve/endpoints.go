@@ -3,7 +3,6 @@ package serve
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/requorum/requorum/internal/monitor/check"
@@ -25,22 +24,33 @@ type endpointWatch struct {
 	unnamed     []string // the members of the newest backup that are not among the endpoints
 }
 
-// update corrects the problem of a lost quorum if the endpoints may be its cause.
-func (e *endpointWatch) update(ctx context.Context, out *daemon.Observation, o health.Observation) {
+// update corrects the problem of a lost quorum if the endpoints may be its cause. It returns the observation
+// for the metrics: o, or one that includes the members at which the cluster serves.
+func (e *endpointWatch) update(ctx context.Context, out *daemon.Observation, o health.Observation) health.Observation {
 	e.hasAnswered = e.hasAnswered || o.Answered()
 	if e.hasAnswered || !out.Down {
-		return
+		return o
 	}
 
 	if !e.isLookedUp {
 		e.lookUp(ctx)
 	}
-	switch {
-	case e.hasNoBackup:
+	if e.hasNoBackup {
 		doubtEndpoints(out.Problems)
-	case len(e.unnamed) > 0 && e.servesAtUnnamed(ctx):
-		e.replaceOutage(out)
 	}
+	if len(e.unnamed) == 0 {
+		return o
+	}
+
+	all := e.observeAll(ctx)
+	wrong, isWrong := health.JudgeUnnamed(all)
+	if !isWrong {
+		return o
+	}
+
+	isOutage := func(p problem.Problem) bool { return p.Name == health.Quorum || p.Cause == health.Quorum }
+	out.Quorum, out.Problems = daemon.QuorumExists, append(slices.DeleteFunc(out.Problems, isOutage), wrong.Problem)
+	return all
 }
 
 func doubtEndpoints(problems []problem.Problem) {
@@ -49,18 +59,6 @@ func doubtEndpoints(problems []problem.Problem) {
 			problems[i].First = "check the endpoints: none has answered yet, and no backup shows that they are right"
 		}
 	}
-}
-
-func (e *endpointWatch) replaceOutage(out *daemon.Observation) {
-	isOutage := func(p problem.Problem) bool { return p.Name == health.Quorum || p.Cause == health.Quorum }
-	out.Quorum = daemon.QuorumExists
-	out.Problems = append(slices.DeleteFunc(out.Problems, isOutage), problem.Problem{
-		Severity: problem.Critical,
-		Name:     health.Unasked,
-		What: "etcd serves at " + strings.Join(e.unnamed, ", ") + ", but no endpoint answers: " +
-			strings.Join(e.configured, ", "),
-		Advice: "add the client URL of every member to endpoints",
-	})
 }
 
 // lookUp has its own time, because a store that hangs must not delay the alert of an outage.
@@ -75,13 +73,15 @@ func (e *endpointWatch) lookUp(ctx context.Context) {
 	}
 }
 
-func (e *endpointWatch) servesAtUnnamed(ctx context.Context) bool {
-	client, err := e.target.Connect(e.unnamed)
+// observeAll asks the endpoints and the unnamed members. After an error, the observation has no members.
+func (e *endpointWatch) observeAll(ctx context.Context) health.Observation {
+	client, err := e.target.Connect(slices.Concat(e.configured, e.unnamed))
 	if err != nil {
-		return false
+		return health.Observation{}
 	}
 	defer client.Close()
 
-	o, err := health.Observe(ctx, client, health.Details{}, time.Now())
-	return err == nil && o.Serving() == health.ServingYes
+	o, _ := health.Observe(ctx, client, health.Details{}, time.Now())
+	o.Unnamed = e.unnamed
+	return o
 }

@@ -164,10 +164,10 @@ func (w *watcher) Observe(ctx context.Context) (daemon.Observation, error) {
 	out := daemon.Observation{Problems: serviceProblems(w.name, found), Undecided: undecided,
 		Down:        o.Serving() != health.ServingYes && hasProblem(found, health.Quorum),
 		Quorum:      quorums[o.Serving()],
-		Accepted:    func() { w.accepted(o) },
 		NeedsBackup: w.history.WentBack == "" && w.members.needsBackup(ctx, w.repo, o),
 	}
-	w.endpoints.update(ctx, &out, o)
+	measured := w.endpoints.update(ctx, &out, o)
+	out.Accepted = func() { w.accepted(measured) }
 	w.runs.update(&out, now)
 	if o.Answered() && len(o.ClusterIDs) == 1 { // endpoints of several clusters have no common history
 		out.Seen = &catalog.Seen{ClusterID: o.ClusterIDs[0], Revision: o.Revision, RaftTerm: o.RaftTerm,

@@ -54,7 +54,6 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 		return false // interrupted
 	}
 
-	isStopped := func(m health.Member) bool { return m.Proves == cluster.AnswerNothingListens }
 	if t.Repair == nil && (o.Serving() != health.ServingYes || slices.ContainsFunc(o.Members, isStopped)) {
 		c.hosts = t.askHosts(ctx)
 	}
@@ -64,11 +63,11 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 		}
 	}
 	if t.Restorer == nil && o.Serving() != health.ServingYes {
-		var unnamed []string
-		if o, unnamed = t.observeListed(ctx, client, o); len(unnamed) > 0 {
-			c.add(health.NewFinding(problem.Warning, health.Unasked,
-				"the newest backup names members that the configuration does not: "+strings.Join(unnamed, ", "),
-				"add the client URL of every member to endpoints"))
+		o = t.observeListed(ctx, client, o)
+	}
+	if servesUnseen(o, c.hosts) { // its endpoint may be wrong
+		if all := t.observeListed(ctx, client, o); all.Healthy > o.Healthy {
+			o = all
 		}
 	}
 	c.Members = append(c.Members, listMembers(o)...)
@@ -119,6 +118,9 @@ func runsOnlyWithoutLogs(hosts diagnosis.Facts) (runs bool) {
 
 func listMembers(o health.Observation) (members []Member) {
 	for _, m := range o.Members {
+		if o.IsWrongEndpoint(m) {
+			continue
+		}
 		members = append(members, Member{Name: m.Name, Endpoint: m.Endpoint, Healthy: m.Healthy, Leader: m.Leader,
 			Learner: m.Learner, Version: m.Version, Revision: m.Revision, DBBytes: m.DBBytes, Error: m.Error})
 	}
@@ -142,13 +144,24 @@ func (c *Result) addUnusableLogin(err error) {
 	c.add(health.NewFinding(problem.Critical, health.Certificate, cause.What, "").Offering(cause.Choices()...))
 }
 
-// hasRecovered reports whether the hosts have found a member that serves, and that was not healthy before.
+// hasRecovered reports whether the hosts have found a member that serves, lets requorum in, and was not healthy before.
 func hasRecovered(o health.Observation, hosts diagnosis.Facts) bool {
 	return slices.ContainsFunc(hosts.Members, func(m diagnosis.Member) bool {
-		wasHealthy := func(was health.Member) bool { return was.Name == m.Name && was.Healthy }
-		return m.Answer == diagnosis.Serves && m.Failure == nil && !slices.ContainsFunc(o.Members, wasHealthy)
+		return m.Answer == diagnosis.Serves && m.Failure == nil && !isHealthy(o, m.Name)
 	})
 }
+
+// servesUnseen reports whether the hosts have found a member that serves, while an endpoint has no listener.
+func servesUnseen(o health.Observation, hosts diagnosis.Facts) bool {
+	isUnseen := func(m diagnosis.Member) bool { return m.Answer == diagnosis.Serves && !isHealthy(o, m.Name) }
+	return slices.ContainsFunc(hosts.Members, isUnseen) && slices.ContainsFunc(o.Members, isStopped)
+}
+
+func isHealthy(o health.Observation, name string) bool {
+	return slices.ContainsFunc(o.Members, func(m health.Member) bool { return m.Name == name && m.Healthy })
+}
+
+func isStopped(m health.Member) bool { return m.Proves == cluster.AnswerNothingListens }
 
 // observe asks the members for their state. While members may be electing a leader, it asks again, unless the hosts
 // are asked next. The only error is that of ctx.
@@ -185,18 +198,18 @@ func (t Target) observeAt(ctx context.Context, endpoints []string) (health.Obser
 
 // observeListed observes the cluster again, including members that are in the newest backup but not in the
 // configuration: after a replacement, they may be the cluster. Without such members, it returns o.
-func (t Target) observeListed(ctx context.Context, client *cluster.Client,
-	o health.Observation) (all health.Observation, unnamed []string) {
-	unnamed = t.FindUnnamed(ctx, client.Endpoints())
+func (t Target) observeListed(ctx context.Context, client *cluster.Client, o health.Observation) health.Observation {
+	unnamed := t.FindUnnamed(ctx, client.Endpoints())
 	if len(unnamed) == 0 {
-		return o, nil
+		return o
 	}
 
 	all, err := t.observeAt(ctx, slices.Concat(client.Endpoints(), unnamed))
 	if err != nil {
-		return o, nil
+		return o
 	}
-	return all, unnamed
+	all.Unnamed = unnamed
+	return all
 }
 
 // FindUnnamed returns a client URL of each member of the newest backup that is not among the endpoints. It returns

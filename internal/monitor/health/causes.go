@@ -75,8 +75,7 @@ func (o Observation) lacks(m Member) bool {
 // IsUnlisted reports whether the member list of a cluster that serves proves that it has no member with this name.
 func (o Observation) IsUnlisted(name string) bool {
 	mayBe := func(listed cluster.Member) bool { return listed.Name == name || listed.Name == "" }
-	isListKnown := o.Healthy > 0 && len(o.ClusterIDs) == 1 && len(o.listed) > 0
-	return isListKnown && !slices.ContainsFunc(o.listed, mayBe)
+	return o.isListKnown() && !slices.ContainsFunc(o.listed, mayBe)
 }
 
 // WentBackFact returns what a comparison with the backups shows of the cluster with this name, or nil unless the

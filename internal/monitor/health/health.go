@@ -25,7 +25,7 @@ const (
 	Quorum        = "quorum"          // too few more members can fail, or the quorum is lost
 	Access        = "access"          // the cluster rejects requorum, so it cannot be judged
 	MemberDown    = "member_down"     // one endpoint does not serve
-	Unasked       = "unasked"         // voting members without an endpoint
+	Unasked       = "unasked"         // voting members without an endpoint, or endpoints without a member
 	Mixed         = "mixed_clusters"  // endpoints of several clusters
 	NoSpace       = "no_space"        // a NOSPACE alarm
 	Corrupt       = "corrupt"         // a CORRUPT alarm

@@ -68,7 +68,7 @@ func (j *judgement) above(value, limit float64, severity problem.Severity, name,
 
 func (j *judgement) members() {
 	for _, m := range j.Members {
-		if m.err != nil {
+		if m.err != nil && !j.IsWrongEndpoint(m) {
 			j.problems = append(j.problems, j.memberDown(m))
 		}
 	}
@@ -80,14 +80,7 @@ func (j *judgement) members() {
 		j.problems = append(j.problems, p)
 	}
 	j.clusters()
-	if j.proxied {
-		j.add(problem.Unknown, Unasked, "", "the endpoint is a gRPC proxy, so it is unknown whether all members run",
-			"name the client URL of every member in endpoints")
-	} else if j.Unasked > j.Unaskable() && j.Answered() {
-		j.add(problem.Warning, Unasked, "", fmt.Sprintf("%d of %d voting members are not among the endpoints, so it is "+
-			"unknown whether they run", j.Unasked, j.Voters),
-			"add the client URL of every member to endpoints")
-	}
+	j.endpoints()
 }
 
 func (j *judgement) alarms() {

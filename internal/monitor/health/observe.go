@@ -73,6 +73,8 @@ type Observation struct {
 
 	Statuses   []cluster.MemberStatus `json:"-"` // one for each endpoint, in their order
 	Difference cluster.Difference     `json:"-"` // between the members; the caller of Observe compares them
+	// Unnamed are the endpoints that the caller of Observe has added to the configured ones, from the newest backup.
+	Unnamed []string `json:"-"`
 
 	proxied bool             // the endpoints hide the members
 	listed  []cluster.Member // the member list, if it was read
@@ -109,7 +111,8 @@ func (o Observation) Electing() bool {
 // voters returns the voting members that were asked, each once.
 func (o Observation) voters() (voters []Member) {
 	for _, m := range o.Members {
-		if !m.Learner && (m.ID == "" || !slices.ContainsFunc(voters, func(v Member) bool { return v.ID == m.ID })) {
+		isRepeated := m.ID != "" && slices.ContainsFunc(voters, func(v Member) bool { return v.ID == m.ID })
+		if !m.Learner && !isRepeated && !o.IsWrongEndpoint(m) {
 			voters = append(voters, m)
 		}
 	}
@@ -350,18 +353,15 @@ func (o *Observation) count(list []cluster.Member) {
 // Unaskable returns how many voters no endpoint can reach, because they advertise only loopback URLs that a member
 // which has answered advertises, too. So they are on other machines.
 func (o Observation) Unaskable() (n int) {
-	hasAnswered := func(l cluster.Member) bool {
-		return slices.ContainsFunc(o.Members, func(m Member) bool { return m.Answered && m.ID == cluster.HexID(l.ID) })
-	}
 	var taken []string
 	for _, l := range o.listed {
-		if hasAnswered(l) {
+		if o.hasAnswerOf(l) {
 			taken = append(taken, l.ClientURLs...)
 		}
 	}
 	isOwn := func(u string) bool { return !loopback.URL(u) || !slices.Contains(taken, u) }
 	for _, l := range o.listed {
-		if !l.IsLearner && !hasAnswered(l) && len(l.ClientURLs) > 0 && !slices.ContainsFunc(l.ClientURLs, isOwn) {
+		if !l.IsLearner && !o.hasAnswerOf(l) && len(l.ClientURLs) > 0 && !slices.ContainsFunc(l.ClientURLs, isOwn) {
 			n++
 		}
 	}
