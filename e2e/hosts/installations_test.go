@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -78,7 +79,7 @@ func TestInstallations(t *testing.T) {
 	built := release(need.Provided(t, "REQUORUM_LAB_RELEASE"))
 	table := "| installation | client | set-up | all data dirs lost | all machines lost |\n" +
 		strings.Repeat("| --- ", 5) + "|\n"
-	speeds := ""
+	speeds, failures := "", ""
 	for _, i := range slices.Concat(kubernetesInstallations,
 		[]installation{autobase, pigsty, percona, debianPackage, apisix, milvus}) {
 		t.Run(i.name, func(t *testing.T) {
@@ -90,7 +91,11 @@ func TestInstallations(t *testing.T) {
 			if need.Reaches(need.Nightly) {
 				watch.trial = i.speed
 			}
-			defer func() { speeds += watch.rows }()
+			defer func() {
+				if speeds += watch.rows; t.Failed() {
+					failures += l.describeFailure()
+				}
+			}()
 			if cells := l.play(watch); !t.Failed() {
 				table += fmt.Sprintf("| %s | %s | %s |\n", i.name, i.client, strings.Join(cells, " | "))
 			}
@@ -99,7 +104,7 @@ func TestInstallations(t *testing.T) {
 	if speeds != "" {
 		table += "\n" + speedHeader + speeds
 	}
-	t.Log("\n" + table)
+	t.Log("\n" + table + failures)
 }
 
 // A life is the scene of one installation.
@@ -113,6 +118,7 @@ type life struct {
 	placeholders []string // pairs of a text in the manual and its value here, beside those of the bucket
 	exports      string   // the lines with export that were typed in the present shell
 	effort       effort   // in the present shell
+	lastTyped    command.Result
 }
 
 // An effort is what a person has spent. Lines with export are not counted.
@@ -210,6 +216,18 @@ func (l *life) logAfterFailure() {
 	}
 }
 
+// describeFailure returns where a life has failed, for the end of the output, because the logs of its hosts bury the
+// cause. It must be deferred, so that it sees the stack of Fatal.
+func (l *life) describeFailure() string {
+	calls := regexp.MustCompile(`\w+_test\.go:\d+`).FindAllString(string(debug.Stack()), -1)
+	output := l.lastTyped.Stdout + l.lastTyped.Stderr
+	if l.lastTyped.Code == command.ExitOK {
+		output = ""
+	}
+	return fmt.Sprintf("\n%s has failed in %s\nafter %s, with exit code %d\n%s", l.installation.name,
+		strings.Join(calls, " "), strings.Join(l.lastTyped.Args, " "), l.lastTyped.Code, output)
+}
+
 // follow enters instructions on the first machine.
 func (l *life) follow(i instructions) {
 	l.t.Helper()
@@ -257,6 +275,7 @@ func (l *life) attempt(h *debian, page, line string) command.Result {
 	}
 	r.Args = []string{h.name + "#", line}
 	l.t.Log(r)
+	l.lastTyped = r
 	return r
 }
 
