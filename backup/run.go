@@ -9,6 +9,7 @@ import (
 
 	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/onscreen"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -94,7 +95,7 @@ func (r *backupRun) warn(format string, args ...any) {
 // alert adds a warning that needs a person soon.
 func (r *backupRun) alert(ctx context.Context, sentence advice.Sentence) {
 	text := sentence(advice.CallOf(ctx))
-	r.Log.Warn(text)
+	r.Log.Warn(text, onscreen.Hide()) // the service reports it as a problem of the backup
 
 	r.mu.Lock()
 	defer r.mu.Unlock()

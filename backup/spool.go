@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -21,6 +22,16 @@ type Spool struct {
 	Dir string
 	// AllowMemory allows a Dir in memory (tmpfs). A database there takes memory from etcd and everything else.
 	AllowMemory bool
+	// IsByFlags makes errors name the flags for these fields, and not their keys in the configuration.
+	IsByFlags bool
+}
+
+// spell returns a key of the configuration as the user writes it.
+func (s Spool) spell(key string) string {
+	if s.IsByFlags {
+		return "--" + strings.ReplaceAll(key, "_", "-")
+	}
+	return key
 }
 
 // This much must stay free beside a database in the spool: a share of its size, because it grows until the stream
@@ -74,8 +85,8 @@ func (s Spool) Ready(size int64) error {
 	}
 	if !s.AllowMemory && disk.IsInMemory(s.Dir) {
 		return fmt.Errorf("%w %s is in memory (tmpfs), and a database there takes memory from etcd: "+
-			"set spool_dir to a directory on disk, or allow it with allow_tmpfs_spool%s", ErrSpool, s.Dir,
-			changes.MoveAdvice(s.Dir))
+			"set %s to a directory on disk, or allow it with %s%s", ErrSpool, s.Dir, s.spell("spool_dir"),
+			s.spell("allow_tmpfs_spool"), changes.MoveAdvice(s.Dir))
 	}
 	return s.requireRoom(free, size)
 }
@@ -100,14 +111,15 @@ func (s Spool) requireRoom(free, size int64) error {
 	size = min(size, math.MaxInt64/2) // an impossible size must not overflow
 	if need := size + size/spareShare + spareBytes; free < need {
 		return fmt.Errorf("%w %s has %s free, but this database needs %s, including a reserve: "+
-			"free some space, or set spool_dir to another disk%s", ErrSpool, s.Dir, catalog.Size(free),
-			catalog.Size(need), changes.MoveAdvice(s.Dir))
+			"free some space, or set %s to another disk%s", ErrSpool, s.Dir, catalog.Size(free),
+			catalog.Size(need), s.spell("spool_dir"), changes.MoveAdvice(s.Dir))
 	}
 	return nil
 }
 
 func (s Spool) explainUnwritable(err error) error {
-	return fmt.Errorf("%w %s: %w (choose another with spool_dir)%s", ErrSpool, s.Dir, err, changes.MoveAdvice(s.Dir))
+	return fmt.Errorf("%w %s: %w (choose another with %s)%s", ErrSpool, s.Dir, err, s.spell("spool_dir"),
+		changes.MoveAdvice(s.Dir))
 }
 
 // spoolWriter writes to a file in the spool, and explains a full disk.

@@ -71,7 +71,7 @@ func TestDataDirOfOneMember(t *testing.T) {
 			u.run("repair").Exits(t, command.ExitError, "restore prod --data-dir DIR", "not seen")
 			u.run("restore").Exits(t, command.ExitUsage, "restore prod --data-dir DIR")
 			restored := u.run("restore", "--data-dir", "data").Exits(t, command.ExitOK, "may have newer writes",
-				"The data dir data is restored", "Then verify and record")
+				"The data dir data is restored", "Verify and record")
 			u.run("restore", "--data-dir", "data").Exits(t, command.ExitRefused, "is not empty")
 
 			tool(t, "ln", "-sT", filepath.Join(u.options.Dir, "data"), s.Members[0].DataDir)

@@ -62,7 +62,7 @@ func TestRepairWhileTheCurrentDiskIsFull(t *testing.T) {
 		return command.Run(t, command.Options{Dir: s.dir, Through: through}, append([]string{program}, args...)...)
 	}
 	run("repair", "--yes").Exits(t, command.ExitError, "the disk of etcd2", "is full", "nothing was changed")
-	run("check", "dcs").Exits(t, 2, "it lacks writes that etcd2 has: do not start it")
+	run("check", "dcs").Exits(t, 2, "do not start it, because it lacks writes that etcd2 has")
 	if s.Members[2].Running() {
 		t.Error("the stale member was started")
 	}

@@ -25,7 +25,8 @@ var varyingOnScreens = []struct{ pattern, by string }{
 	{`\bl[0-9a-z]{11}\b`, "lID"}, {`\b[0-9a-f]{12,16}\b`, "HEX"}, {`\b(\d+[sm])+\b`, "AGE"}, {`\b\d{10}\b`, "N"},
 	{`\b3\.\d\.\d+`, "N"}, {`,\s+request\s+\w+`, ""}, {`(?m)^(So far|waiting).*\n(  .*\n)*`, ""},
 	{`age1\w+`, "KEY"}, {`(?m)^\d\d:\d\d:\d\d`, "TIME"}, {`(?m)^TIME working for .*\n`, ""},
-	{`owned\s+by\s+\S+(\s+\([^)]*\))?\.`, "owned by USER."}, {`(?m)^\[ *\d+\.AGE\]`, "[AGE]"},
+	{`owned\s+by\s+\S+\.(\nIf etcd runs as another user.*)?`, "owned by USER."},
+	{`(?m)^\[ *\d+\.AGE\]`, "[AGE]"},
 }
 
 // A recording has the screens of a person at a site, by their commands.

@@ -99,14 +99,14 @@ func TestChoose(t *testing.T) {
 		{"1005", "c", 1005, true, "exactly revision 1005, written between"},
 		{"1010", "c", 1010, false, ""},
 		{"2000", "d", 1020, false, "980 revisions before"},
-		{"15", "b", 15, true, "it is of line l1, before the current line"},
-		{"20", "b", 20, false, "before the current line"},
+		{"15", "b", 15, true, "before the last restore or rebuild, in line l1"},
+		{"20", "b", 20, false, "before the last restore"},
 		{"11", "", 0, false, "no good backup of line l2 is at or below revision 11"},
 		{at(6).Format(time.RFC3339), "a", 8, true, "1m before the moment asked for"},
 		{at(12).Format(time.RFC3339), "a", 10, false, "taken 2m before"}, // the next one has no later state
 		{at(25).Format(time.RFC3339), "b", 15, true, "exactly the state at"},
 		{at(44).Format(time.RFC3339), "b", 18, true, "the cluster went on to revision 20"},
-		{at(101).Format(time.RFC3339), "b", 20, false, "it is of line l1"},
+		{at(101).Format(time.RFC3339), "b", 20, false, "in line l1"},
 		{at(104).Format(time.RFC3339), "c", 1002, true, "between " + at(102).Format(time.RFC3339) + " and " +
 			at(105).Format(time.RFC3339) + ", the cluster went on to revision 1005"},
 		// nothing was written until the backup

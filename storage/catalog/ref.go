@@ -325,7 +325,7 @@ func (f finder) moment(ref string) (Snapshot, string, error) {
 			return Snapshot{}, "", notFoundf("no good backup is at or before %s%s", moment.UTC().Format(time.RFC3339),
 				reasonSuffix(joinNotes(note, f.describeOldestAfter(moment))))
 		}
-		note = joinNotes(fmt.Sprintf("it is of line %s, before the current line %s", s.Line, f.current), other)
+		note = joinNotes(fmt.Sprintf("it is from before the last restore or rebuild, in line %s", s.Line), other)
 	}
 	return s, joinNotes(fmt.Sprintf("taken %s before the moment asked for", Age(moment.Sub(s.Time))), note), nil
 }

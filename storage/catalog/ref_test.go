@@ -112,7 +112,7 @@ func TestFind(t *testing.T) {
 		{lines, "99999999999999999999", "", "too large"},
 		{lines, "6h ago", "bd00000000d1", "taken 1h before"},
 		{lines, now.Add(-5 * time.Hour).Format(time.RFC3339), "bd00000000d0", "taken 0s before"},
-		{lines, "15h ago", "bb0000000000", "it is of line l1000000000a"},
+		{lines, "15h ago", "bb0000000000", "in line l1000000000a"},
 		{lines, "60h ago", "", "at or before"},
 		{lines, "0s ago", "bd00000000d0", "taken 5h before the moment asked for; bf0000000000 was passed over"},
 		{lines, "", "", "no backup was named"},

@@ -147,7 +147,7 @@ func (c *Choice) orEmpty() Choice {
 // ofEarlier adds a note if the state is of an earlier line.
 func (c Choice) ofEarlier(earlier bool) Choice {
 	if earlier && c.Backup.ID != "" {
-		c.Note = joinNotes(c.Note, fmt.Sprintf("it is of line %s, before the current line", c.Backup.Line))
+		c.Note = joinNotes(c.Note, fmt.Sprintf("it is from before the last restore or rebuild, in line %s", c.Backup.Line))
 	}
 	return c
 }
@@ -253,8 +253,7 @@ func (p *Past) describe() string {
 	if !after.IsZero() {
 		written = fmt.Sprintf("between %s and %s", after.UTC().Format(time.RFC3339), before.UTC().Format(time.RFC3339))
 	}
-	return fmt.Sprintf("exactly revision %d, written %s: the backup was taken at revision %d, and contains its history",
-		p.Revision, written, p.Backup.Revision)
+	return fmt.Sprintf("exactly revision %d, written %s", p.Revision, written)
 }
 
 // describeMoment describes how exact the state before a moment is.

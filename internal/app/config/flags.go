@@ -57,6 +57,16 @@ var flagNames = []struct{ key, flag string }{
 	{"stores", "--store"}, {".schedules", "--schedule"}, {".retention", "--keep"},
 }
 
+// KeyOfFlag returns the key that a flag stands for, without the path of its cluster, or "".
+func KeyOfFlag(flag string) string {
+	for _, f := range flagNames {
+		if f.flag == flag {
+			return strings.TrimPrefix(f.key, ".")
+		}
+	}
+	return ""
+}
+
 // FromFlags builds a configuration without a file: one cluster and its stores, named main, store2, store3 and so on.
 // Its problems name flags.
 func FromFlags(f Flags) (*Config, error) {

@@ -24,6 +24,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/onscreen"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/schedules"
 	"github.com/requorum/requorum/storage"
@@ -93,7 +94,8 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	defer stopHTTP()
-	o.Log.Info("serving", "clusters", len(clusters), "version", o.Version, "configuration", cfg.File)
+	o.Log.Info("serving", "clusters", len(clusters), "version", o.Version, "configuration", cfg.File,
+		onscreen.Say("the service runs; Ctrl-C stops it"))
 
 	notifications, stopNotifications := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopNotifications()
@@ -205,7 +207,13 @@ func listen(ctx context.Context, s config.Serve, api http.Handler, log *slog.Log
 		return nil, fmt.Errorf("listening for metrics and the API: %w; use another address with --listen "+
 			"or serve.listen", err)
 	}
-	log.Info("listening", "address", l.Addr().String(), "tls", secure != nil)
+
+	scheme := "http"
+	if secure != nil {
+		scheme = "https"
+	}
+	log.Info("listening", "address", l.Addr().String(), "tls", secure != nil,
+		onscreen.Say("the status page is at %s://%s", scheme, l.Addr()))
 	if secure != nil {
 		secure.NextProtos = []string{"h2", "http/1.1"}
 		l = tls.NewListener(l, secure)

@@ -103,7 +103,7 @@ func (c *Cluster) String() string {
 			here = append(here, m.Name)
 		}
 	}
-	text := fmt.Sprintf("found an etcd cluster with %s, named %s", catalog.Count(len(names), "member"),
+	text := fmt.Sprintf("found an etcd cluster with %s: %s", catalog.Count(len(names), "member"),
 		strings.Join(names, ", "))
 	if len(here) < len(names) && len(here) > 0 {
 		text += "; on this machine: " + strings.Join(here, ", ")

@@ -100,7 +100,7 @@ func (e *endpoint) diagnosePlain(ctx context.Context, conn net.Conn) *diagnosis 
 	}
 	return &diagnosis{
 		what:   fmt.Sprintf("the server closed the connection: %v", err),
-		advice: "is this an etcd client URL?",
+		advice: "check whether etcd runs, and has this client URL",
 		err:    err,
 	}
 }

@@ -107,11 +107,11 @@ func (f Facts) describeHealthy(r Request) Finding {
 	c, s := f.Cluster, f.Source
 	found := Finding{
 		What: c.DescribeServing(r.Cluster),
-		Risk: "everything written since the backup is lost, and its clients are interrupted",
+		Risk: "everything written since the backup would be lost, and clients would be interrupted",
 	}
 	if f.servesSource() {
-		found.Risk = fmt.Sprintf("the restore would change nothing in its keys, because it is at revision %d already, "+
-			"and its clients are interrupted", c.Revision)
+		found.Risk = fmt.Sprintf("clients would be interrupted for nothing: the cluster is at the stored revision %d already",
+			c.Revision)
 	}
 	switch {
 	case s == nil:

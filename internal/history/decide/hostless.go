@@ -13,15 +13,15 @@ func OfferDataDir(restore advice.Choice) advice.Choice {
 	return restore.With(dataDirFlag).
 		OnlyIf("the members' data is lost").
 		After("stop etcd on every member (DIR is its data dir)").
-		Losing("any newer writes on their disks, which were not seen")
+		Losing("any writes that are newer than the backups, even if a disk has them")
 }
 
 // OfferInit returns the choice to give a configuration without members a way to the hosts.
 func OfferInit(cluster string) advice.Choice {
 	return advice.Run("init", cluster).Inheriting(advice.NoEndpoints).
 		OnlyIf("a member still has its data").
-		After("start no member yet; log in as root on the machine of that member").
-		Noting("adds the members to the configuration (if no unit starts etcd, give --data-dir)")
+		After("start no member yet; log in as root where that data is").
+		Noting("adds the members to the configuration, which repair needs; give --data-dir unless systemd starts etcd")
 }
 
 // OfferStore is [OfferDataDir] for a machine without a configuration.

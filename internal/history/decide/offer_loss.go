@@ -39,7 +39,7 @@ func (f Facts) withLostWrites(r Request, choice advice.Choice, states []candidat
 		source = *f.Source
 		choice.Keeps = cmp.Or(choice.Keeps, source.Text)
 		if f.servesSource() {
-			return losingFirst(choice, expectedLoss(source).String()+", which is no key so far")
+			return losingFirst(choice, expectedLoss(source).String()+", so far nothing")
 		}
 	}
 

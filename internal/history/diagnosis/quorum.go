@@ -266,8 +266,8 @@ func (c *cluster) offerStartByHand() []advice.Choice {
 	if !isAloneAndStopped || c.WentBack != nil {
 		return nil
 	}
-	return []advice.Choice{c.run("check").After("start it as usual").
-		OnlyIf("this etcd has one member, an intact data dir, and no Patroni")}
+	return []advice.Choice{c.run("check").After("start etcd as usual").
+		OnlyIf("etcd has only stopped, and is a single member without Patroni")}
 }
 
 // offerWithoutHosts returns the restore that needs no host, unless a disk that was read has data. That disk may be

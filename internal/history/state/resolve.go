@@ -129,7 +129,7 @@ func (f *Finder) inLine(ctx context.Context, line string, revision int64) (Point
 		p, err = f.approach(ctx, p, revision)
 	}
 	if current, _ := catalog.Current(f.Lines); line != current.Line {
-		p.Note = JoinNotes(p.Note, fmt.Sprintf("it is of line %s, before the current line", line))
+		p.Note = JoinNotes(p.Note, fmt.Sprintf("it is from before the last restore or rebuild, in line %s", line))
 	}
 	p.Until = revision
 	return p, err

@@ -17,6 +17,7 @@ import (
 
 	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/onscreen"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/schedules"
 	"github.com/requorum/requorum/storage/catalog"
@@ -179,8 +180,13 @@ func (s *Service) reportAlert(a Alert) {
 
 	fields := []slog.Attr{slog.String("cluster", a.Cluster), slog.String("problem", a.Name),
 		slog.String("severity", string(a.Severity)), slog.String("what", a.What)}
-	if isOpen := level == slog.LevelWarn; isOpen && a.First != "" {
-		fields = append(fields, slog.String("first", a.First))
+	switch isOpen := level == slog.LevelWarn; {
+	case isOpen && a.First != "":
+		fields = append(fields, slog.String("first", a.First), onscreen.Say("%s. First: %s", a.What, a.First))
+	case isOpen:
+		fields = append(fields, onscreen.Say("%s", a.What))
+	default:
+		fields = append(fields, onscreen.Say("this %s: %s", text, a.What))
 	}
 	s.o.Log.LogAttrs(context.Background(), level, text, fields...)
 }
@@ -223,7 +229,7 @@ func (s *Service) waitForRuns() {
 		close(s.idle)
 	}
 	s.mu.Unlock()
-	s.o.Log.Info("stopping", "grace", limit)
+	s.o.Log.Info("stopping", "grace", limit, onscreen.Say("stopping; work that has begun gets %s to end", limit))
 	grace := time.NewTimer(limit)
 	defer grace.Stop()
 	select {

@@ -149,7 +149,7 @@ func (s *Service) execute(ctx context.Context, c Cluster, run Run, work Work) Re
 	}
 	log := s.o.Log.With("cluster", run.Cluster, "kind", string(run.Kind), "run", id)
 	log.Info("run starts", "due", run.Due.UTC(), "late", run.Started.Sub(run.Due).Round(time.Millisecond),
-		"attempt", run.Attempt)
+		"attempt", run.Attempt, sayStart(run.Kind))
 	s.events().RunStarted(run)
 	report, err := work(ctx, log, id)
 	r := Result{Ended: s.o.Now(), Outcome: OK, Err: err, RunID: id, Backup: report.Backup, Time: report.Time,
@@ -172,14 +172,14 @@ func (s *Service) execute(ctx context.Context, c Cluster, run Run, work Work) Re
 		r.doubts = s.recordDoubts(ctx, log, c, r)
 	}
 	took := r.Ended.Sub(run.Started).Round(time.Millisecond)
-	switch r.Outcome {
+	switch words := sayEnd(run.Kind, r, took); r.Outcome {
 	case OK:
-		log.Info("run is done", "took", took, "backup", r.Backup)
+		log.Info("run is done", "took", took, "backup", r.Backup, words)
 	case Skipped:
-		log.Warn("run is left out", "reason", string(r.Reason), "error", r.Err)
+		log.Warn("run is left out", "reason", string(r.Reason), "error", r.Err, words)
 	default:
 		log.Error("run ended with an error", "outcome", string(r.Outcome), "reason", string(r.Reason), "took", took,
-			"error", r.Err)
+			"error", r.Err, words)
 	}
 	return r
 }

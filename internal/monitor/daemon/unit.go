@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/text/onscreen"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/schedules"
 	"github.com/requorum/requorum/storage/catalog"
@@ -161,7 +162,7 @@ func (u *unit) beginTerm(term schedules.Term) (number int) {
 	u.begun++
 	u.active = u.begun
 	u.update(func(s *State) { s.Role = role })
-	u.s.o.Log.Info("working for the cluster", "cluster", u.name, "role", string(role))
+	u.s.o.Log.Info("working for the cluster", "cluster", u.name, "role", string(role), onscreen.Hide())
 	return u.active
 }
 

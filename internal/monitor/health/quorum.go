@@ -49,7 +49,7 @@ var restated = []diagnosis.Kind{diagnosis.Stopped, diagnosis.DataLost, diagnosis
 func (j *judgement) memberDown(m Member) Finding {
 	p := m.symptom()
 	if why := j.d.MustNotStart[m.Name]; why != "" {
-		p.What += ", and " + why + ": do not start it"
+		p.What += "; do not start it, because " + why
 	}
 	causes := j.causesAbout(m.Name)
 	for _, c := range causes {

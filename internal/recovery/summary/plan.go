@@ -17,9 +17,8 @@ import (
 func (w *Writer) Plan(p restore.Plan) {
 	w.plan = p
 	switch {
-	case p.Hostless && w.resumes: // its first call has shown the rest
-		w.line("Prove the restore of %s from %s", p.Cluster, w.describeSource(p))
-		w.describeLoss(p)
+	case w.isLastCall():
+		w.line("Verify the restore of %s from %s", p.Cluster, w.describeSource(p))
 		return
 	case p.Replace != nil && p.Abandoned:
 		w.line("Abandon the replacement of member %s of %s", p.Replace.Member, p.Cluster)
@@ -57,6 +56,9 @@ func (w *Writer) Plan(p restore.Plan) {
 	w.checks(p.Checks)
 	w.Note(p.Notes...)
 }
+
+// isLastCall reports whether the run only verifies a restore without hosts, whose first call has shown the loss.
+func (w *Writer) isLastCall() bool { return w.plan.Hostless && w.resumes }
 
 // reverts reports whether a plan only renames the old data dirs back.
 func reverts(p restore.Plan) bool {

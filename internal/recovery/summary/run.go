@@ -80,9 +80,11 @@ func (w *Writer) Findings(r restore.Report) {
 	w.checks(r.Proof)
 	w.verdicts(r.Agents)
 
-	loss := w.plan.Loss()
-	loss.Effect = r.Effect // the run can have added to it
-	w.describeEffect(loss)
+	if !w.isLastCall() {
+		loss := w.plan.Loss()
+		loss.Effect = r.Effect // the run can have added to it
+		w.describeEffect(loss)
+	}
 
 	// The error of a run that is OK says what is only partly done. The caller has named the members that are gone.
 	isSaid := r.OK || slices.Equal(r.PartlyKinds, []string{"left_out"}) && w.areGone(r.Without)

@@ -34,7 +34,7 @@ func TestCombine(t *testing.T) {
 func TestCombineDropsNoConditionAndNoLoss(t *testing.T) {
 	got := Combine(Of(Repeat(Switch("-a")).OnlyIf("a is off").Losing("x")),
 		Of(Repeat(Switch("-b")).OnlyIf("b is off").Losing("x").Keeping("y")))
-	if want := "only if a is off, and b is off: this keeps y, and loses x: -a -b"; Of(got...).Sentence() != want {
+	if want := "only if a is off, and b is off: this keeps y; it loses x: -a -b"; Of(got...).Sentence() != want {
 		t.Errorf("got %+v, want %s", got, want)
 	}
 }

@@ -29,7 +29,11 @@ func (c Choice) Intro() string {
 
 // Effect returns what the command does, keeps and loses, beginning with a verb, or "".
 func (c Choice) Effect() string {
-	return joinPhrases(joinPhrases(c.Note, prefixed("keeps ", c.Keeps)), prefixed("loses ", c.Loses))
+	gain := joinPhrases(c.Note, prefixed("keeps ", c.Keeps))
+	if c.Keeps != "" && c.Loses != "" { // a loss can have an "and" of its own
+		return gain + "; it loses " + c.Loses
+	}
+	return joinPhrases(gain, prefixed("loses ", c.Loses))
 }
 
 func prefixed(prefix, text string) string {
@@ -88,7 +92,8 @@ func (o *Offer) ListInRows(label string) string {
 func (c Choice) listInRows(label string) string {
 	text := label + ":\n  " + strings.ReplaceAll(c.rows(), "\n", "\n  ") + "  " + c.Command.String() + "\n"
 	if c.Then != nil {
-		text += Of(*c.Then).ListInRows("  afterwards")
+		then := Of(*c.Then).ListInRows("  afterwards")
+		text += "  " + strings.ReplaceAll(strings.TrimSuffix(then, "\n"), "\n", "\n  ") + "\n"
 	}
 	return text
 }

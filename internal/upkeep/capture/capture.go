@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/text/onscreen"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -150,7 +151,8 @@ func (c *capture) runSessions(ctx context.Context) {
 		c.mu.Lock()
 		isNews := c.watchErr == nil || errors.Is(c.watchErr, errNotBegun) || errors.Is(err, errBroken)
 		if ctx.Err() == nil && isNews {
-			c.Log.Warn("the capture of changes is interrupted", "error", err)
+			c.Log.Warn("the capture of changes is interrupted", "error", err,
+				onscreen.Say("new writes are not saved for now: %v", err))
 		}
 		if c.watchErr = err; errors.Is(err, errBroken) {
 			c.stream, c.unanswered = nil, nil

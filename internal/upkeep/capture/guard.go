@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/store/cache"
+	"github.com/requorum/requorum/internal/text/onscreen"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -57,7 +58,8 @@ func (c *capture) guard(ctx context.Context) {
 			wait = retryTime
 			continue
 		}
-		c.Log.Info("capture has needed a backup", "reason", reason)
+		c.Log.Info("capture has needed a backup", "reason", reason,
+			onscreen.Say("that backup was an extra one, because captured changes need it as their base"))
 		if wait, taken, pause = 0, time.Now(), min(2*pause, longestPause); !isRepeated {
 			pause = shortestPause
 		}

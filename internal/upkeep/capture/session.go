@@ -18,6 +18,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/text/onscreen"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -180,7 +181,8 @@ func (s *session) accept() {
 	if s.isNew {
 		s.note.begin(s.own, s.secret, s.last, s.tag)
 	}
-	s.Log.Info("changes are captured", "member", s.member.Label(), "after", s.last, "stream", s.own.Name)
+	s.Log.Info("changes are captured", "member", s.member.Label(), "after", s.last, "stream", s.own.Name,
+		onscreen.Say("changes are captured: writes between backups are saved, too"))
 	s.noteWatching(s.own)
 	s.Tried()
 }

@@ -47,7 +47,8 @@ is only because many were taken since the last expire.
 It also removes the records of runs after 90 days. These stay: records of restores and drills, the newest of
 each kind and result, and all since the newest backup.
 
-With --store, --keep is the retention. Backups that are signed or come from a configuration file are refused.`,
+With --store, --keep is the retention. If the store has backups from a configuration file, or signed ones, use
+that file instead.`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runExpire(cmd.Context(), env, &from, strings.Join(args, ""), f)

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,7 +12,6 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/text/advice"
-	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -26,8 +23,8 @@ func NewListCommand(env *wiring.Env) *cobra.Command {
 		Use:        "list [CLUSTER]",
 		SuggestFor: []string{"ls", "backups", "snapshots"},
 		Short:      "List the backups, and whether they were verified",
-		Long: `Lists the backups of one cluster or of all, oldest first. A backup that the retention does not keep has the
-date of its deletion; "requorum keep" keeps it. --ranges lists which revisions --at finds exactly.`,
+		Long: `Lists the backups of one cluster or of all, oldest first. A backup that the retention will delete is
+marked as expiring. --ranges lists the revisions to which restore --at can return.`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			targets, err := env.Targets(&from, args)
@@ -116,8 +113,10 @@ func runList(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
 		return partly
 	}
 	a.PrintNote("%s", commonFacts(rows))
+	explainNotes(a, rows)
 	if len(targets) == 1 {
-		noteLines(a, snaps)
+		noteDamage(a, snaps)
+		noteLines(a, rows)
 		if unread == nil {
 			noteRanges(ctx, a, repo, snaps)
 		}
@@ -133,36 +132,6 @@ func noteEmptyList(ctx context.Context, a *cli.App, targets []*wiring.Target) {
 	}
 	a.PrintNote("no backups; %s",
 		cmp.Or(targets[0].AdviseOtherClusters(ctx), "take one with: "+a.Spell(advice.Command{Verb: "backup"})))
-}
-
-// noteLines prints damaged copies, saved imports, and the newest backup of each line if there are several.
-func noteLines(a *cli.App, snaps []catalog.Snapshot) {
-	newest := make(map[string]catalog.Snapshot)
-	for _, s := range snaps {
-		if len(s.Damaged) > 0 && !s.Failed() {
-			a.PrintNote("warning: the copy of %s in store %s is damaged", s.ID, strings.Join(s.Damaged, " and "))
-		}
-		if s.SavedFor != "" {
-			a.PrintNote("%s is a safety copy: %s", s.ID, safetext.Line(s.SavedFor))
-		} else if old, ok := newest[s.Line]; !ok || !s.Time.Before(old.Time) { // in one second, the later counts
-			newest[s.Line] = s
-		}
-	}
-	if len(newest) < 2 {
-		return
-	}
-	a.PrintNote("%d lines of history (a restore begins a new one); the newest backup of each:", len(newest))
-	byTime := func(x, y catalog.Snapshot) int { return x.Time.Compare(y.Time) }
-	for _, s := range slices.SortedFunc(maps.Values(newest), byTime) {
-		note := ""
-		switch {
-		case s.Imported:
-			note = " (import)"
-		case s.Current:
-			note = " (current)"
-		}
-		a.PrintNote("  %s%s  %s at revision %d, %s old", s.Line, note, s.ID, s.Revision, cli.AgeOf(time.Now(), s.Time))
-	}
 }
 
 // BackupRows returns the rows of a cluster's backups.

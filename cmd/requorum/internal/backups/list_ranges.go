@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
@@ -39,12 +41,63 @@ func listRanges(ctx context.Context, a *cli.App, targets []*wiring.Target) error
 	if a.JSON() {
 		return cmp.Or(a.PrintJSON(rows), partly)
 	}
-	var table [][]string
-	for _, r := range rows {
-		table = append(table, []string{r.Cluster, r.Line, string(r.State), fmt.Sprintf("%d-%d", r.First, r.Last),
-			cli.TimeOrDash(r.From), cli.TimeOrDash(r.Until)})
+	return cmp.Or(printRanges(a, rows), partly)
+}
+
+// rangeMeanings explain the column STATE.
+var rangeMeanings = []struct {
+	state catalog.RangeState
+	text  string
+}{
+	{catalog.RangeExact, "restore --at can return to each of these revisions"},
+	{catalog.RangeGap, "these revisions were not saved; restore --at takes the backup before them"},
+	{catalog.RangeUnknown, "a store or a backup could not be read"},
+}
+
+// printRanges prints the table of ranges, and what its states mean.
+func printRanges(a *cli.App, ranges catalog.Ranges) error {
+	header, table := rangeTable(ranges, a.IsBriefScreen())
+	if err := a.Table(header, table); err != nil {
+		return err
 	}
-	return cmp.Or(a.Table([]string{"CLUSTER", "LINE", "STATE", "REVISIONS", "FROM", "UNTIL"}, table), partly)
+
+	for _, meaning := range rangeMeanings {
+		if slices.ContainsFunc(ranges, func(r catalog.Range) bool { return r.State == meaning.state }) {
+			a.PrintNote("%q: %s", meaning.state, meaning.text)
+		}
+	}
+	if header[0] == "LINE" {
+		a.PrintNote("a line is one unbroken history of etcd; each restore begins a new one")
+	}
+	return nil
+}
+
+// rangeTable returns the ranges as a table. A brief one fits 80 columns, because it lacks what all rows have in common.
+func rangeTable(ranges catalog.Ranges, isBrief bool) (header []string, table [][]string) {
+	hasClusters := slices.ContainsFunc(ranges, func(r catalog.Range) bool { return r.Cluster != ranges[0].Cluster })
+	hasLines := slices.ContainsFunc(ranges, func(r catalog.Range) bool { return r.Line != ranges[0].Line })
+
+	first, format := 0, time.RFC3339
+	switch {
+	case !isBrief || hasClusters:
+	case hasLines:
+		first, format = 1, "Jan 2 15:04:05Z"
+	default:
+		first = 2
+	}
+	moment := func(t time.Time) string {
+		if t.IsZero() {
+			return "-"
+		}
+		return t.Format(format)
+	}
+
+	for _, r := range ranges {
+		row := []string{r.Cluster, r.Line, string(r.State), fmt.Sprintf("%d-%d", r.First, r.Last), moment(r.From),
+			moment(r.Until)}
+		table = append(table, row[first:])
+	}
+	return []string{"CLUSTER", "LINE", "STATE", "REVISIONS", "FROM", "UNTIL"}[first:], table
 }
 
 // noteRanges prints the times and revisions that can be restored.
@@ -54,13 +107,15 @@ func noteRanges(ctx context.Context, a *cli.App, repo *repository.Repository, sn
 		return
 	}
 
-	times := ""
 	newest, now := ranges[len(ranges)-1], cli.Now()
-	if newest.State == catalog.RangeExact && !newest.From.IsZero() && !newest.Until.IsZero() {
-		times = fmt.Sprintf("from %s to %s\n  ", summary.Moment(newest.From, now), summary.Moment(newest.Until, now))
-		if newest.From.Equal(newest.Until) {
-			times = summary.Moment(newest.Until, now) + "\n  "
-		}
+	if newest.State != catalog.RangeExact {
+		a.PrintNote("it is unknown which states between the backups can be restored (see --ranges)")
+		return
 	}
-	a.PrintNote("restorable: %s%s (see --ranges)", times, ranges.Summary())
+
+	a.PrintNote("besides these backups, you can restore:")
+	if !newest.From.IsZero() && newest.From.Before(newest.Until) {
+		a.PrintNote("  a time from %s to %s", summary.Moment(newest.From, now), summary.Moment(newest.Until, now))
+	}
+	a.PrintNote("  %s (see --ranges)", ranges.Summary())
 }

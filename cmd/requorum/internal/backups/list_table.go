@@ -13,6 +13,8 @@ import (
 // listTable returns the backups as a table for a terminal of 80 columns. A column without information is left out.
 func listTable(rows []listed, severalClusters bool, now time.Time) (header []string, table [][]string) {
 	any := func(is func(listed) bool) bool { return slices.ContainsFunc(rows, is) }
+	old := findOldLines(rows)
+	notes := func(r listed) string { return backupNotes(r, rows, old) }
 	columns := []struct {
 		name  string
 		shown bool
@@ -21,7 +23,12 @@ func listTable(rows []listed, severalClusters bool, now time.Time) (header []str
 		{"CLUSTER", severalClusters, func(r listed) string { return r.Cluster }},
 		{"ID", true, func(r listed) string { return r.ID }},
 		{"TIME", true, func(r listed) string { return r.Time.Format(time.RFC3339) }},
-		{"REVISION", true, func(r listed) string { return strconv.FormatInt(r.Revision, 10) }},
+		{"REVISION", true, func(r listed) string {
+			if r.SavedFor != "" { // a copy of single keys has revisions of its own
+				return "-"
+			}
+			return strconv.FormatInt(r.Revision, 10)
+		}},
 		{"STORED", true, func(r listed) string { return catalog.Size(r.StoredBytes) }},
 		{"VERIFIED", true, func(r listed) string { return verdict(now, r.VerifiedAt, r.Failed) }},
 		{"DRILLED", any(func(r listed) bool { return r.Drill != nil }), func(r listed) string {
@@ -30,9 +37,7 @@ func listTable(rows []listed, severalClusters bool, now time.Time) (header []str
 			}
 			return verdict(now, &r.Drill.Time, !r.Drill.OK)
 		}},
-		{"NOTES", any(func(r listed) bool { return backupNotes(r, rows) != "" }), func(r listed) string {
-			return backupNotes(r, rows)
-		}},
+		{"NOTES", any(func(r listed) bool { return notes(r) != "" }), notes},
 	}
 	table = make([][]string, len(rows))
 	for _, c := range columns {
@@ -57,23 +62,41 @@ func verdict(now time.Time, at *time.Time, failed bool) string {
 	return cli.AgeOf(now, *at) + " ago"
 }
 
+// findOldLines returns the lines whose backups were all taken before those of their cluster's current line.
+func findOldLines(rows []listed) map[string]bool {
+	begun := map[string]time.Time{} // by cluster
+	for _, r := range slices.Backward(rows) {
+		if r.Current {
+			begun[r.Cluster] = r.Time
+		}
+	}
+
+	old := map[string]bool{}
+	for _, r := range rows { // the newest backup of a line decides
+		old[r.Line] = !r.Current && !r.Imported && !r.Time.After(begun[r.Cluster])
+	}
+	return old
+}
+
 // backupNotes returns what is special about a backup among others.
-func backupNotes(r listed, all []listed) string {
+func backupNotes(r listed, all []listed, oldLines map[string]bool) string {
 	var notes []string
 	if r.Protected {
 		notes = append(notes, "kept")
 	}
 	if r.DeleteAt != nil {
-		notes = append(notes, "until "+r.DeleteAt.Format("Jan 2"))
+		notes = append(notes, "expiring")
 	}
 	differ := func(same func(other listed) bool) bool {
 		return slices.ContainsFunc(all, func(other listed) bool { return !same(other) })
 	}
 	switch {
-	case r.SavedFor != "" && !r.Protected && r.DeleteAt == nil:
-		notes = append(notes, "saved until "+r.SavedUntil.Format("Jan 2"))
+	case r.SavedFor != "":
+		notes = append(notes, "safety copy")
 	case r.Imported:
 		notes = append(notes, "import")
+	case oldLines[r.Line]:
+		notes = append(notes, "old history")
 	case !r.Current && differ(func(other listed) bool { return other.Cluster != r.Cluster || other.Line == r.Line }):
 		notes = append(notes, "other history")
 	}

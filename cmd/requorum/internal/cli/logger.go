@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/store/failure"
+	"github.com/requorum/requorum/internal/text/onscreen"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
@@ -36,6 +37,8 @@ func (l plainLog) Handle(_ context.Context, r slog.Record) error {
 	var quoted []error
 	r.Attrs(func(a slog.Attr) bool {
 		switch value := a.Value.Any().(type) {
+		case onscreen.Words:
+			return true
 		case failure.Note:
 			quoted = append(quoted, value.Err)
 			return true

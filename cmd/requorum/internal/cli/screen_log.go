@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/text/onscreen"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
@@ -23,13 +24,17 @@ func (a *App) ScreenLog(level slog.Level) *slog.Logger {
 	return slog.New(screenLog{mu: new(sync.Mutex), w: a.Prose(a.Err), level: level})
 }
 
-// screenLog writes "TIME TEXT: KEY=VALUE". It leaves out the stages of runs. Warnings and errors stay whole.
+// screenLog writes "TIME CLUSTER: TEXT". The text is the [onscreen.Words] of an entry, or else its message and
+// attributes. It leaves out the stages of runs.
 type screenLog struct {
 	mu    *sync.Mutex
 	w     io.Writer
 	level slog.Level
 	attrs []slog.Attr
 }
+
+// clusterKey is the attribute with the name of the cluster.
+const clusterKey = "cluster"
 
 // detailKeys are the attributes that a screen does not show of an ordinary event.
 var detailKeys = []string{"run", "due", "late", "attempt", "stream", "after", "role", "version"}
@@ -40,31 +45,49 @@ var lineBreak = regexp.MustCompile(`\n *`)
 func (l screenLog) Enabled(_ context.Context, level slog.Level) bool { return level >= l.level }
 
 func (l screenLog) Handle(_ context.Context, r slog.Record) error {
-	isOrdinary := r.Level < slog.LevelWarn
+	attrs := slices.AppendSeq(slices.Clone(l.attrs), r.Attrs)
+	text := describeEntry(r, attrs)
+	if text == "" {
+		return nil
+	}
 
-	var values []string
-	for _, a := range slices.AppendSeq(slices.Clone(l.attrs), r.Attrs) {
-		switch {
-		case isOrdinary && a.Key == stageKey:
-			return nil
-		case isOrdinary && slices.Contains(detailKeys, a.Key):
-		case a.Key != "" && a.Value.String() != "":
-			values = append(values, a.Key+"="+lineBreak.ReplaceAllString(a.Value.Resolve().String(), " "))
+	for _, a := range attrs {
+		if a.Key == clusterKey && a.Value.String() != "" {
+			text = a.Value.String() + ": " + text
+			break
 		}
 	}
-
-	text := r.Message
-	if !isOrdinary {
+	if r.Level >= slog.LevelWarn {
 		text = labelOf(r.Level) + ": " + text
-	}
-	if len(values) > 0 {
-		text += ": " + strings.Join(values, ", ")
 	}
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_, err := fmt.Fprintln(l.w, r.Time.Format(time.TimeOnly), safetext.Line(text))
+	_, err := fmt.Fprintln(l.w, r.Time.Format(time.TimeOnly), safetext.Line(lineBreak.ReplaceAllString(text, " ")))
 	return err
+}
+
+// describeEntry returns the text of an entry without its cluster, or "" if a screen does not show it.
+func describeEntry(r slog.Record, attrs []slog.Attr) string {
+	isOrdinary := r.Level < slog.LevelWarn
+
+	var values []string
+	for _, a := range attrs {
+		switch words, hasWords := a.Value.Any().(onscreen.Words); {
+		case hasWords:
+			return string(words)
+		case isOrdinary && a.Key == stageKey:
+			return ""
+		case isOrdinary && slices.Contains(detailKeys, a.Key):
+		case a.Key != "" && a.Key != clusterKey && a.Value.String() != "":
+			values = append(values, a.Key+"="+a.Value.Resolve().String())
+		}
+	}
+
+	if len(values) == 0 {
+		return r.Message
+	}
+	return r.Message + ": " + strings.Join(values, ", ")
 }
 
 func (l screenLog) WithAttrs(attrs []slog.Attr) slog.Handler {

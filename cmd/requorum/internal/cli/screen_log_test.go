@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/requorum/requorum/internal/text/onscreen"
 )
 
 func TestScreenLogShortensOnlyOrdinaryEvents(t *testing.T) {
@@ -19,5 +21,28 @@ func TestScreenLogShortensOnlyOrdinaryEvents(t *testing.T) {
 	want := regexp.MustCompile(`^\S+ run is done: backup=b1\n\S+ warning: it is slow: run=r1, stage=upload, why=a: b\n$`)
 	if !want.MatchString(screen.String()) {
 		t.Errorf("the screen shows:\n%s", &screen)
+	}
+}
+
+func TestOnlyAScreenShowsItsWords(t *testing.T) {
+	var screen, forPrograms strings.Builder
+	for _, handler := range []slog.Handler{
+		screenLog{mu: new(sync.Mutex), w: &screen},
+		slog.NewJSONHandler(&forPrograms, nil),
+		slog.NewTextHandler(&forPrograms, nil),
+	} {
+		log := slog.New(handler).With("cluster", "dcs")
+		log.Info("run starts", onscreen.Hide())
+		log.Warn("run is left out", onscreen.Say("the %s is left out", "drill"), "reason", "held")
+	}
+
+	if !regexp.MustCompile(`^\S+ warning: dcs: the drill is left out\n$`).MatchString(screen.String()) {
+		t.Errorf("the screen shows:\n%s", &screen)
+	}
+	for _, want := range []string{`"msg":"run starts","cluster":"dcs"}`, `"cluster":"dcs","reason":"held"}`,
+		"msg=\"run starts\" cluster=dcs\n", "cluster=dcs reason=held\n"} {
+		if !strings.Contains(forPrograms.String(), want) {
+			t.Errorf("the logs lack %q:\n%s", want, &forPrograms)
+		}
 	}
 }

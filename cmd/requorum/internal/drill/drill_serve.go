@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/text/onscreen"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -41,7 +42,8 @@ func DrillWork(t *wiring.Target) daemon.Work {
 			return daemon.Report{}, err
 		}
 		log.Info("the drill is reported", "outcome", string(report.Outcome), "source", report.Source.ID,
-			"rpo_seconds", report.RPOSeconds, "rto_seconds", report.RTOSeconds, "report", report.Report)
+			"rpo_seconds", report.RPOSeconds, "rto_seconds", report.RTOSeconds, "report", report.Report,
+			onscreen.Say("the result of the drill is %q; requorum drills show %s has its report", report.Outcome, report.ID))
 		if f := report.Failure; f != nil && report.Outcome == drills.Missed {
 			text := fmt.Sprintf("%s (drill %s, which proved the restore); try: %s", f.Found, report.ID, f.Try)
 			return daemon.Report{}, drillFailure{text, err}

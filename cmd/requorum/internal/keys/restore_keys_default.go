@@ -23,17 +23,20 @@ func noteDefaultStates(t *wiring.Target, r restorekeys.Request) {
 	}
 
 	for _, m := range r.Missing {
-		t.PrintNote("last known value of %s: %s", state.ShowKey(m.Key), describeOrigin(m.Last.Point))
-		if !m.Last.IsFinal {
-			t.PrintNote("warning: its deletion was not found, so the key can have had a later value")
+		key, origin := state.ShowKey(m.Key), describeOrigin(t, m.Last.Point)
+		if m.Last.IsFinal {
+			t.PrintNote("%s gets the value that it had before its deletion (%s)", key, origin)
+			continue
 		}
+		t.PrintNote("%s gets its last known value (%s)", key, origin)
+		t.PrintNote("warning: its deletion was not found, so the key can have had a later value")
 	}
 }
 
 // describeOrigin returns where the value of a missing key comes from. The running cluster has it only in its history.
-func describeOrigin(p state.Point) string {
-	if p.Kind == state.KindCluster && p.Note == "" {
-		return fmt.Sprintf("revision %d, from etcd's history", p.Revision)
+func describeOrigin(t *wiring.Target, p state.Point) string {
+	if p.Kind == state.KindCluster && p.Note == "" && !t.IsDetailed() {
+		return "from etcd's history"
 	}
 	return p.String()
 }

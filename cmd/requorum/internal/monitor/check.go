@@ -181,8 +181,11 @@ func describeBackups(a *cli.App, c *check.Result) string {
 	if c.Capture != nil {
 		what := "all stored"
 		isBehind := slices.ContainsFunc(c.Problems, func(p check.Entry) bool { return p.Name == health.Capture })
-		if isBehind || a.IsBriefScreen() {
+		switch {
+		case isBehind:
 			what = "changes stored until"
+		case a.IsBriefScreen():
+			what = "changes saved"
 		}
 		last += fmt.Sprintf(", %s %s ago", what, catalog.Age(clock.Seconds(c.Capture.AgeSeconds)))
 	}

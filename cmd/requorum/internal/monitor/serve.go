@@ -38,14 +38,15 @@ func NewServeCommand(env *wiring.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve [CLUSTER]",
 		Short: "Run scheduled backups and drills, with alerts, metrics and a status page",
-		Long: `Runs the scheduled work of all clusters, watches the clusters, and serves metrics, a JSON API and, at /, a page
-for people, until SIGTERM. Then current runs have serve.grace to end, or are undone. The exit code is 0.
+		Long: `Takes backups on a schedule, and watches etcd. It serves a status page, metrics and a JSON API.
+After SIGTERM or Ctrl-C, running work gets the time of the setting serve.grace to end, and the exit code is 0.
 
 SIGHUP reloads the configuration. A valid one applies immediately and stops no run. An invalid one is rejected with an
 alert, and the old one stays in use. Several replicas share the clusters if election is configured.
 
 With --store, it backs up the one CLUSTER (by default "default") without a configuration, and captures its changes. It
-deletes nothing without --keep. Backups that are signed or come from a configuration file are refused.`,
+deletes nothing without --keep. After init, leave --store out: the schedule is then in the configuration file, as
+schedules.snapshot.`,
 		Example: "  requorum serve --store /backups --schedule @hourly --keep hourly=48,daily=14",
 		Args:    cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/serve"
 	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/text/onscreen"
 	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/internal/upkeep/expiry"
 	"github.com/requorum/requorum/storage"
@@ -102,13 +103,22 @@ func checkUsable(t *wiring.Target) error {
 func logPlan(ctx context.Context, t *wiring.Target, from wiring.SourceFlags) {
 	cl := t.Cluster
 	log := t.Log().With("cluster", cl.Name)
-	log.Info("will back up, and capture changes", "endpoints", strings.Join(setting.Texts(cl.Endpoints), ","),
-		"stores", strings.Join(from.Stores, " "), "schedule", strings.Join(from.Schedules, "; "),
-		"capture", cl.Capture.String(), "encrypted", len(cl.Recipients) > 0)
+	endpoints := strings.Join(setting.Texts(cl.Endpoints), ",")
+	stores, schedule := strings.Join(from.Stores, " "), strings.Join(from.Schedules, "; ")
+	isEncrypted, encryption := len(cl.Recipients) > 0, "not encrypted"
+	if isEncrypted {
+		encryption = "encrypted"
+	}
+	log.Info("will back up, and capture changes", "endpoints", endpoints, "stores", stores, "schedule", schedule,
+		"capture", cl.Capture.String(), "encrypted", isEncrypted,
+		onscreen.Say("will back up %s to %s (%s, %s)", endpoints, stores, schedule, encryption))
 
 	if r := cl.Retention; r != nil {
-		log.Info("will delete the backups that no rule keeps", "keep", strings.Join(from.Keep, ","),
-			"minimum", r.Minimum, "delete_after", r.DeleteAfter.String(), "changes", r.Changes.String())
+		keep := strings.Join(from.Keep, ",")
+		log.Info("will delete the backups that no rule keeps", "keep", keep,
+			"minimum", r.Minimum, "delete_after", r.DeleteAfter.String(), "changes", r.Changes.String(),
+			onscreen.Say("will keep %s, and at least %d backups; others are deleted after %s", keep, r.Minimum,
+				r.DeleteAfter))
 	} else {
 		log.Info("will delete nothing, because there is no --keep")
 	}

@@ -246,7 +246,9 @@ func (r *repairRun) showLeft(report repaired) {
 	isUnknown := func(c diagnosis.CauseReport) bool { return c.Kind == diagnosis.Unknown }
 	if len(report.Causes) == 0 || slices.ContainsFunc(report.Causes, isUnknown) {
 		for _, p := range report.Problems {
-			if r.discovered == nil || p.Name != health.RPO {
+			repeatsCause := p.Name == health.Quorum && len(report.Causes) > 0 && r.checked.Serving != health.ServingYes
+			lacksSetUp := p.Name == health.RPO && r.discovered != nil
+			if !repeatsCause && !lacksSetUp {
 				r.say("%s: %s", p.Severity, safetext.Line(r.describeProblem(p)))
 			}
 		}

@@ -48,11 +48,12 @@ func (c hostlessCall) showBegun(t *wiring.Target, result hostless.Result) error 
 	case result.DataDir == "":
 		c.showSteps(out)
 	case result.Plan.Elsewhere != "":
-		c.say("\n%s Start etcd on it, with ports that are free:", describeDataDir(result))
+		c.say("\n%s\nStart etcd on it, with ports that are free:", describeDataDir(result))
 		c.sayCommand(c.startOfCopy(result))
 	default:
-		c.say("\n%s Start etcd on it.", describeDataDir(result))
-		c.say("Then verify and record the restore, or the next backup raises an alarm:")
+		c.say("\n%s", describeDataDir(result))
+		c.say("1. Start etcd on it.")
+		c.say("2. Verify and record the restore. Until then, new backups raise an alarm.")
 		c.sayCommand(out.LastCommand)
 	}
 	return nil
@@ -139,12 +140,12 @@ func hostOf(m restore.Member) string {
 }
 
 func describeDataDir(r hostless.Result) string {
-	owner := r.Owner
-	if owner == "root" { // nothing has shown the user of etcd
-		owner += " (if etcd runs as another user, change that with chown -R)"
+	text := fmt.Sprintf("The data dir %s is restored: member %s, %s, owned by %s.", r.DataDir, r.Member,
+		summary.Keys(r.Plan.Prepared.Keys), r.Owner)
+	if r.Owner == "root" { // nothing has shown the user of etcd
+		text += "\nIf etcd runs as another user, give it to that user with chown -R."
 	}
-	return fmt.Sprintf("The data dir %s is restored: member %s, %s, owned by %s.", r.DataDir, r.Member,
-		summary.Keys(r.Plan.Prepared.Keys), owner)
+	return text
 }
 
 // showInstalled prints the result of the call on a host.

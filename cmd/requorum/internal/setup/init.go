@@ -36,7 +36,9 @@ func NewInitCommand(env *wiring.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init [CLUSTER]",
 		Short: "Write the configuration for the etcd here, and take the first backup",
-		Long: `Run it on a machine with an etcd member, or give --endpoints. It reads how etcd runs there, asks etcd for the
+		Long: `Sets up the backups of an etcd cluster.
+
+Run it on a machine with an etcd member, or give --endpoints. It reads how etcd runs there, asks etcd for the
 other members, and inspects those that it can reach by SSH. Then it writes requorum.yaml, or
 /etc/requorum/requorum.yaml for root if the package is installed; -c names another file. It asks where to
 store backups and whether to encrypt them, and tests the store before it writes anything. Then it checks the

@@ -68,10 +68,15 @@ func (env *Env) configuredTarget(f *SourceFlags, name string) (*Target, error) {
 
 // RefuseWithoutStore returns an error for a flag that has no meaning beside a configuration.
 func (f *SourceFlags) RefuseWithoutStore() error {
-	if flag := f.flagWithoutStore(); flag != "" {
-		return cli.Usage("%s describes a cluster without a configuration, and needs --store", flag)
+	flag := f.flagWithoutStore()
+	if flag == "" {
+		return nil
 	}
-	return nil
+
+	if key := config.KeyOfFlag(flag); key != "" {
+		return cli.Usage("%s needs --store; if you have a configuration file, set %s there instead", flag, key)
+	}
+	return cli.Usage("%s needs --store; if you have a configuration file, set it there instead", flag)
 }
 
 // Override applies the flags for the identity, the signers and the spool to a cluster of a configuration.

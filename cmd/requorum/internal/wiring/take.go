@@ -90,7 +90,8 @@ func (t *Target) ManifestConfig() (json.RawMessage, error) {
 
 // Spool returns the place for unencrypted copies of the database.
 func (t *Target) Spool() backup.Spool {
-	return backup.Spool{Dir: string(t.Config.SpoolDir), AllowMemory: t.Config.AllowTmpfsSpool}
+	return backup.Spool{Dir: string(t.Config.SpoolDir), AllowMemory: t.Config.AllowTmpfsSpool,
+		IsByFlags: t.IsByFlags()}
 }
 
 // ImportOptions returns the options for storing a database file as a backup.

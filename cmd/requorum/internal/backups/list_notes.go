@@ -1,0 +1,99 @@
+package backups
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// This file has the lines below the table of list.
+
+// explainNotes prints the meaning of the words in the column NOTES.
+func explainNotes(a *cli.App, rows []listed) {
+	explainExpiring(a, rows)
+
+	old := findOldLines(rows)
+	if slices.ContainsFunc(rows, func(r listed) bool { return old[r.Line] }) {
+		a.PrintNote(`"old history": taken before the last recorded restore or rebuild`)
+		if slices.ContainsFunc(rows, func(r listed) bool { return r.Current && r.Revision >= catalog.RestoreRaise }) {
+			a.PrintNote("  a restore raises the revision by a billion, so that clients notice it")
+		}
+	}
+
+	for _, r := range rows {
+		if r.SavedFor == "" {
+			continue
+		}
+		end := ""
+		if !r.Protected && r.DeleteAt == nil {
+			end = ", saved until " + r.SavedUntil.Format("Jan 2")
+		}
+		a.PrintNote("%s is a safety copy: %s%s", r.ID, safetext.Line(r.SavedFor), end)
+	}
+}
+
+// explainExpiring prints when the backups are deleted that no rule keeps.
+func explainExpiring(a *cli.App, rows []listed) {
+	var days []time.Time
+	for _, r := range rows {
+		if r.DeleteAt != nil {
+			days = append(days, *r.DeleteAt)
+		}
+	}
+	if len(days) == 0 {
+		return
+	}
+
+	first := slices.MinFunc(days, time.Time.Compare).Format("Jan 2")
+	last := slices.MaxFunc(days, time.Time.Compare).Format("Jan 2")
+	when := "on " + first
+	if last != first {
+		when = "between " + first + " and " + last
+	}
+	a.PrintNote(`"expiring": deleted %s, as the retention says; requorum keep prevents that`, when)
+}
+
+// noteDamage prints the damaged copies of backups that another store still has.
+func noteDamage(a *cli.App, snaps []catalog.Snapshot) {
+	for _, s := range snaps {
+		if len(s.Damaged) > 0 && !s.Failed() {
+			a.PrintNote("warning: the copy of %s in store %s is damaged", s.ID, strings.Join(s.Damaged, " and "))
+		}
+	}
+}
+
+// noteLines prints the newest backup of each line, if there are several. Without -v, a line must compete with the
+// current one.
+func noteLines(a *cli.App, rows []listed) {
+	newest := map[string]listed{}
+	for _, r := range rows {
+		if r.SavedFor == "" {
+			newest[r.Line] = r
+		}
+	}
+
+	old := findOldLines(rows)
+	competes := func(r listed) bool { return !r.Current && !r.Imported && !old[r.Line] }
+	isWanted := a.IsDetailed() || slices.ContainsFunc(rows, competes)
+	if len(newest) < 2 || !isWanted {
+		return
+	}
+
+	a.PrintNote("%d lines of history (a restore begins a new one); the newest backup of each:", len(newest))
+	byTime := func(x, y listed) int { return x.Time.Compare(y.Time) }
+	for _, r := range slices.SortedFunc(maps.Values(newest), byTime) {
+		note := ""
+		switch {
+		case r.Imported:
+			note = " (import)"
+		case r.Current:
+			note = " (current)"
+		}
+		a.PrintNote("  %s%s  %s at revision %d, %s old", r.Line, note, r.ID, r.Revision, cli.AgeOf(time.Now(), r.Time))
+	}
+}

@@ -1,0 +1,45 @@
+package daemon
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/requorum/requorum/internal/text/onscreen"
+)
+
+// This file has the words in which a terminal shows runs.
+
+// runNouns name the kinds of runs.
+var runNouns = map[Kind]string{
+	Snapshot: "the backup",
+	Expire:   "the deletion of old backups",
+	Copy:     "the copying between stores",
+	Verify:   "the verification",
+	Drill:    "the drill",
+	Defrag:   "the defragmentation",
+}
+
+// isHousekeeping reports whether runs of a kind mostly find nothing to do, and log their changes themselves.
+func (k Kind) isHousekeeping() bool { return k == Expire || k == Copy }
+
+func sayStart(kind Kind) slog.Attr {
+	if kind.isHousekeeping() {
+		return onscreen.Hide()
+	}
+	return onscreen.Say("%s starts", runNouns[kind])
+}
+
+func sayEnd(kind Kind, r Result, took time.Duration) slog.Attr {
+	switch noun := runNouns[kind]; {
+	case r.Outcome == Skipped:
+		return onscreen.Say("%s is left out: %v", noun, r.Err)
+	case r.Outcome != OK:
+		return onscreen.Say("%s has ended with an error: %v", noun, r.Err)
+	case kind.isHousekeeping():
+		return onscreen.Hide()
+	case kind == Snapshot && r.Backup != "":
+		return onscreen.Say("backup %s is stored, in %s", r.Backup, took)
+	default:
+		return onscreen.Say("%s is done, in %s", noun, took)
+	}
+}

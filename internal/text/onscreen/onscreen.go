@@ -1,0 +1,22 @@
+// Package onscreen gives an entry of the service's log other words for a person who watches it on a terminal. The text
+// and JSON logs, which programs read, stay as they are.
+package onscreen
+
+import (
+	"fmt"
+	"log/slog"
+)
+
+// Words are shown instead of the message and the attributes of an entry. If they are empty, the entry is left out.
+type Words string
+
+// LogValue implements [slog.LogValuer]. It returns an empty group, which the standard handlers leave out.
+func (Words) LogValue() slog.Value { return slog.GroupValue() }
+
+// Say returns the attribute with the words for an entry.
+func Say(format string, args ...any) slog.Attr {
+	return slog.Any("", Words(fmt.Sprintf(format, args...)))
+}
+
+// Hide returns the attribute of an entry that needs no attention.
+func Hide() slog.Attr { return slog.Any("", Words("")) }
