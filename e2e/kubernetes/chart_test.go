@@ -31,7 +31,8 @@ func needHelm(t *testing.T) string {
 func discovery() map[string]string {
 	answers := map[string]string{"/version": `{gitVersion: v1.34.0, major: "1", minor: "34"}`, "/api": "versions: [v1]"}
 	var groups []string
-	for version, kinds := range map[string]string{"v1": "Pod ConfigMap Secret Service ServiceAccount",
+	for version, kinds := range map[string]string{
+		"v1":       "Pod ConfigMap Secret Service ServiceAccount PersistentVolumeClaim",
 		"batch/v1": "CronJob", "apps/v1": "StatefulSet Deployment", "policy/v1": "PodDisruptionBudget",
 		"rbac.authorization.k8s.io/v1": "Role RoleBinding", "networking.k8s.io/v1": "NetworkPolicy"} {
 		list, path := "groupVersion: "+version+"\nresources:", "/api/v1"
@@ -119,6 +120,9 @@ func TestChartNamesAMissingSecret(t *testing.T) {
 	answers["/api/v1/namespaces/db/secrets/keys"] = "{apiVersion: v1, kind: Secret, data: {requorum.key: a2V5}}"
 	with := func(values string) command.Result { return renderIn(t, answers, plainPod, "unencrypted=true,"+values) }
 
+	with("").Exits(t, 1, "storeClaim: there is no PersistentVolumeClaim store")
+	answers["/api/v1/namespaces/db/persistentvolumeclaims/store"] = "{apiVersion: v1, kind: PersistentVolumeClaim}"
+
 	with("identitySecret=keys,environmentSecret=keys").Exits(t, command.ExitOK)
 	with("etcd.tlsSecret=typo").Exits(t, 1, "etcd.tlsSecret: there is no Secret typo")
 	with("environmentSecret=later,checkStore=false").Exits(t, command.ExitOK)
@@ -127,9 +131,9 @@ func TestChartNamesAMissingSecret(t *testing.T) {
 
 func TestChartChecksBeforeAnUpgradeIfItCan(t *testing.T) {
 	answers := discovery()
-	with := func(values string) command.Result {
-		return renderIn(t, answers, plainPod, "unencrypted=true,storeClaim=,store.s3.bucket=b,"+values,
-			"--take-ownership")
+	with := func(values string, flags ...string) command.Result {
+		flags = append(flags, "--is-upgrade", "--take-ownership", "--set", values)
+		return renderIn(t, answers, plainPod, "unencrypted=true,storeClaim=,store.s3.bucket=b", flags...)
 	}
 	with("").Exits(t, command.ExitOK, "post-upgrade")
 
@@ -137,13 +141,27 @@ func TestChartChecksBeforeAnUpgradeIfItCan(t *testing.T) {
 		metadata: {annotations: {role: old}}}`
 	with("serviceAccount.annotations.role=old").Exits(t, command.ExitOK, "pre-upgrade")
 
-	answers["/apis/networking.k8s.io/v1/namespaces/db/networkpolicies/requorum"] = `{apiVersion: networking.k8s.io/v1,
-		kind: NetworkPolicy, spec: {egress: [{ports: [{port: 2379}, {port: 443}]}]}}`
-	with("serviceAccount.annotations.role=old,networkPolicy=true").Exits(t, command.ExitOK, "pre-upgrade")
+	with("serviceAccount.annotations.role=new").Exits(t, command.ExitOK, "post-upgrade")
+	mustLack(t, with("serve.enabled=true", "-s", "templates/check.yaml"), "listener")
 
-	for _, values := range []string{"serviceAccount.annotations.role=new", "serve.enabled=true", "egressPorts={9000}"} {
-		with(values).Exits(t, command.ExitOK, "post-upgrade")
+	answers["/apis/networking.k8s.io/v1/namespaces/db/networkpolicies/requorum"] = `{apiVersion: networking.k8s.io/v1,
+		kind: NetworkPolicy}`
+	for values, want := range map[string]string{
+		"networkPolicy=true,egressPorts={9000}": "{port: 9000}",
+		"networkPolicy=false":                   "egress: [{}]",
+		"serve.enabled=true":                    "kind: Job",
+		"store=null,storeClaim=store":           "preferredDuringScheduling",
+	} {
+		r := with(values, "-s", "templates/check.yaml").Exits(t, command.ExitOK, want)
+		mustLack(t, r, "post-upgrade")
 	}
+
+	// The claim is on the node of the old service, which the new values exclude.
+	answers["/apis/apps/v1/namespaces/db/deployments/requorum"] = `{apiVersion: apps/v1, kind: Deployment,
+		status: {availableReplicas: 1}, spec: {template: {spec: {tolerations: [{key: old}],
+		volumes: [{name: spool, emptyDir: {}}, {name: store, persistentVolumeClaim: {claimName: store}}]}}}}`
+	moved := with("store=null,storeClaim=store,nodeSelector.pool=new", "-s", "templates/check.yaml")
+	mustLack(t, moved.Exits(t, command.ExitOK, "pre-upgrade", "requiredDuringScheduling", "key: old"), "pool: new")
 }
 
 func TestChartSignsAndDrills(t *testing.T) {

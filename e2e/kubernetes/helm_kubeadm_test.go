@@ -30,6 +30,9 @@ func TestHelmForKubeadm(t *testing.T) {
 		`+strings.Replace(install, chart, shared+"/earlier", 1)+" --set kubeadm=true")
 	n.helmTest(t).Exits(t, 1, "data      FAILED", "lacks /etc/secrets/keys.yaml")
 	n.sh(t, install+" --reuse-values --set 'hostPaths={/etc/secrets}'")
+	n.run(t, "bash", "-ec", install+" --reuse-values --set podSecurityContext.runAsUser=1234").
+		Exits(t, 1, "pre-upgrade", "permission denied")
+	n.sh(t, install+" --reuse-values")
 	n.helmTest(t).Exits(t, command.ExitOK, "data      proven")
 	n.run(t, "bash", "-c", inService+"drill etcd -o json").Exits(t, command.ExitOK, "the keys in backup")
 	n.sh(t, `test -f /var/lib/requorum-*-requorum/capture-etcd.json
@@ -120,8 +123,11 @@ func (n *node) testBucketOfChart(t *testing.T) {
 			https://requorum.db.svc:9379/metrics | grep '^requorum_backup_last_keys'`)
 
 	// A wrong value fails the upgrade before it reaches the service.
-	n.run(t, "bash", "-ec", withBucket+" --set store.s3.bucket=typo").Exits(t, 1, "pre-upgrade", "NoSuchBucket")
-	n.sh(t, `kubectl get configmap requorum -o yaml | grep 'bucket: later'; `+withBucket)
+	n.sh(t, withBucket+" --set networkPolicy=true")
+	n.run(t, "bash", "-ec", withBucket+" --set 'store.s3.bucket=typo,networkPolicy=true,egressPorts={9001}'").
+		Exits(t, 1, "pre-upgrade", "NoSuchBucket")
+	n.sh(t, `kubectl get configmap requorum -o yaml | grep 'bucket: later'; `+withBucket+`
+		test -z "$(kubectl get networkpolicy -o name)"`)
 
 	// Helm refuses to upgrade a release that is restored in the middle of an upgrade.
 	n.sh(t, inService+"backup etcd")

@@ -40,10 +40,10 @@ storeClaim: "" # a PersistentVolumeClaim, best on other disks than etcd's
 #   environmentSecret: bucket
 storeCASecret: "" # with ca.crt, if the store's certificate is from your own CA
 
-# An install or upgrade fails if a Secret is missing, or if a Job finds that the store accepts no backup. Switch it off
-# if storeClaim is ReadWriteOncePod, or if a service mesh keeps Jobs from ending. The Job runs before an upgrade, except
-# with storeClaim, in a subchart, and if it needs a new account, Secret or port. In these cases the wrong values are in
-# use until helm rollback.
+# An install or upgrade fails if a Secret or a claim is missing, or if a Job finds that the store accepts no backup.
+# Switch it off if storeClaim is ReadWriteOncePod, or if a service mesh keeps Jobs from ending. The Job runs before an
+# upgrade, so that the old service stays. It must run afterwards in a subchart, whose parent can bring the store, and if
+# serviceAccount changes. Then give Helm --rollback-on-failure (before Helm 4: --atomic).
 checkStore: true
 
 # One of recipients and unencrypted.

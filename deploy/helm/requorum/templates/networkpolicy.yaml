@@ -1,5 +1,5 @@
-{{- /* The ports that the pods may reach besides DNS. */}}
-{{- define "requorum.egressPorts" -}}
+{{- /* What the pods may reach. */}}
+{{- define "requorum.egress" -}}
 {{- $v := .Values }}
 {{- $ports := list 2379 443 }}
 {{- if $v.restore.enabled }}{{ $ports = append $ports 6443 }}{{ end }}
@@ -9,8 +9,11 @@
 {{- range $url := append ($v.etcd.endpoints | default list) ($store.endpoint | default "") }}
   {{- $port := regexFind ":[0-9]+(/|$)" $url | trimAll ":/" | default (ternary "80" "443" (hasPrefix "http:" $url)) }}
   {{- $ports = append $ports (int $port) }}
-{{- end }}
-{{- uniq $ports | toJson }}
+{{- end -}}
+
+egress:
+  - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+  - ports: [{port: {{ uniq $ports | join "}, {port: " }}}]
 {{- end -}}
 
 {{- if and (include "requorum.enabled" .) .Values.networkPolicy -}}
@@ -24,7 +27,5 @@ spec:
   ingress:
     - from: [{namespaceSelector: {matchLabels: {requorum.io/may-read: "true"}}}]
       ports: [{port: 9379}]
-  egress:
-    - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
-    - ports: [{port: {{ include "requorum.egressPorts" . | fromJsonArray | join "}, {port: " }}}]
+  {{- include "requorum.egress" . | nindent 2 }}
 {{- end }}

@@ -1,8 +1,8 @@
 {{- /*
-Fails if a Secret of the values is missing, because no pod could start and report that. helm template sees no cluster,
-and a parent chart can bring the Secrets itself.
+Fails if a Secret or a claim of the values is missing, because no pod could start and report that. helm template sees
+no cluster, and a parent chart can bring them itself.
 */}}
-{{- define "requorum.requireSecrets" -}}
+{{- define "requorum.requireObjects" -}}
 {{- $v := .Values }}
 {{- $namespace := .Release.Namespace }}
 {{- if and .Chart.IsRoot (lookup "v1" "ConfigMap" $namespace "kube-root-ca.crt") }}
@@ -18,6 +18,12 @@ and a parent chart can bring the Secrets itself.
       {{- fail (printf "%s: there is no Secret %s in namespace %s; if it comes later, set checkStore=false" $value $name $namespace) }}
     {{- else if and $found $key (not (hasKey ($found.data | default dict) $key)) }}
       {{- fail (printf "%s: Secret %s has no key %s" $value $name $key) }}
+    {{- end }}
+  {{- end }}
+
+  {{- range $value, $name := pick $v "storeClaim" "spoolClaim" }}
+    {{- if and $name (not (lookup "v1" "PersistentVolumeClaim" $namespace $name)) }}
+      {{- fail (printf "%s: there is no PersistentVolumeClaim %s in namespace %s; if it comes later, set checkStore=false" $value $name $namespace) }}
     {{- end }}
   {{- end }}
 {{- end }}
