@@ -30,7 +30,7 @@ func TestHelmForKubeadm(t *testing.T) {
 		`+strings.Replace(install, chart, shared+"/earlier", 1)+" --set kubeadm=true")
 	n.helmTest(t).Exits(t, 1, "data      FAILED", "lacks /etc/secrets/keys.yaml")
 	n.sh(t, install+" --reuse-values --set 'hostPaths={/etc/secrets}'")
-	n.run(t, "bash", "-ec", install+" --reuse-values --set podSecurityContext.runAsUser=1234").
+	n.run(t, "bash", "-ec", install+" --reuse-values --set checkStore=true,podSecurityContext.runAsUser=1234").
 		Exits(t, 1, "pre-upgrade", "permission denied")
 	n.sh(t, install+" --reuse-values")
 	n.helmTest(t).Exits(t, command.ExitOK, "data      proven")
