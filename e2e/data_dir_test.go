@@ -68,7 +68,7 @@ func TestDataDirOfOneMember(t *testing.T) {
 
 			u.run("restore", "--data-dir", "data").Exits(t, command.ExitRefused, "etcd still answers")
 			s.lose()
-			u.run("repair").Exits(t, command.ExitError, "restore prod --data-dir DIR", "not seen")
+			u.run("repair").Exits(t, command.ExitError, "restore prod --data-dir DIR", "has not saved")
 			u.run("restore").Exits(t, command.ExitUsage, "restore prod --data-dir DIR")
 			restored := u.run("restore", "--data-dir", "data").Exits(t, command.ExitOK, "may have newer writes",
 				"The data dir data is restored", "Verify and record")
@@ -82,10 +82,32 @@ func TestDataDirOfOneMember(t *testing.T) {
 			}
 
 			u.follow(restored, "restore")
-			if next := u.run("backup", "prod").Exits(t, command.ExitOK); strings.Contains(next.Stderr, "new history") {
+			if next := u.run("backup", "prod").Exits(t, command.ExitOK); strings.Contains(next.Stderr, "warning") {
 				t.Errorf("the restore is not recorded: %s", next)
 			}
 		})
+	}
+}
+
+// A backup between the start of etcd and the last call names that call, and is no other history in list.
+func TestBackupBeforeARestoreIsRecorded(t *testing.T) {
+	s := newSingleSite(t)
+	u := newFlagUser(s)
+	u.run("backup").Exits(t, command.ExitOK)
+	s.lose()
+	restored := u.run("restore", "--data-dir", "data").Exits(t, command.ExitOK)
+	tool(t, "ln", "-sT", filepath.Join(u.options.Dir, "data"), s.Members[0].DataDir)
+	s.Start(t)
+
+	u.run("backup").Exits(t, command.ExitOK, "no restore is recorded")
+	u.follow(restored, "restore")
+
+	listed := u.run("list").Exits(t, command.ExitOK, "3 backups", "2 lines of history", "raises the revision")
+	if old := strings.Count(listed.Stdout, "old history"); old != 1 {
+		t.Errorf("%d backups are called old, want only the first:\n%s", old, listed)
+	}
+	if ranges := u.run("list", "--ranges").Exits(t, command.ExitOK); strings.Count(ranges.Stdout, "exact") != 2 {
+		t.Errorf("want one range before the restore, and one after it:\n%s", ranges)
 	}
 }
 

@@ -376,7 +376,7 @@ func (x reporter) describeWatches() []string {
 	}
 	note := "watches were cancelled: restart clients that do not resume them"
 	if x.Commands.Hook == nil {
-		note += " (setting: " + application.HookName + ")"
+		note += " (the setting " + application.HookName + " can do that)"
 	}
 	return []string{note}
 }

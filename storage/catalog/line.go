@@ -255,8 +255,8 @@ func Continue(lines []Line, newest map[string]Seen, observed Seen) (line string,
 	}
 	switch {
 	case open.Sight != nil:
-		alerts = append(alerts, "etcd seems restored, but no restore is recorded. After restore --data-dir, run its "+
-			"last command; otherwise check that this is the right cluster")
+		alerts = append(alerts, "etcd seems restored, but no restore is recorded. Run the command that restore "+
+			"--data-dir has printed, or check that this is the right cluster")
 	case len(lines) > 0:
 		alerts = append(alerts, "a new history has begun without a restore: "+reason+
 			"; either the cluster was rebuilt by other means, or another cluster is backed up under this name")

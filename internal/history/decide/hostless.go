@@ -13,7 +13,7 @@ func OfferDataDir(restore advice.Choice) advice.Choice {
 	return restore.With(dataDirFlag).
 		OnlyIf("the members' data is lost").
 		After("stop etcd on every member (DIR is its data dir)").
-		Losing("any writes that are newer than the backups, even if a disk has them")
+		Losing("any writes that requorum has not saved, even if a disk has them")
 }
 
 // OfferInit returns the choice to give a configuration without members a way to the hosts.
@@ -21,7 +21,7 @@ func OfferInit(cluster string) advice.Choice {
 	return advice.Run("init", cluster).Inheriting(advice.NoEndpoints).
 		OnlyIf("a member still has its data").
 		After("start no member yet; log in as root where that data is").
-		Noting("adds the members to the configuration, which repair needs; give --data-dir unless systemd starts etcd")
+		Noting("adds the members to the configuration (if systemd does not start etcd, add --data-dir DIR)")
 }
 
 // OfferStore is [OfferDataDir] for a machine without a configuration.

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -186,7 +187,7 @@ func (s *Service) reportAlert(a Alert) {
 	case isOpen:
 		fields = append(fields, onscreen.Say("%s", a.What))
 	default:
-		fields = append(fields, onscreen.Say("this %s: %s", text, a.What))
+		fields = append(fields, onscreen.Say("this %s: %s", text, strings.ReplaceAll(a.Name, "_", " ")))
 	}
 	s.o.Log.LogAttrs(context.Background(), level, text, fields...)
 }

@@ -122,7 +122,7 @@ func (c Choice) block(width int) string {
 // rows returns a line for each fact that a person must know before the command.
 func (c Choice) rows() string {
 	return row("if:", c.If) + row("first:", c.First) + row("keeps:", c.Keeps) + row("loses:", c.Loses) +
-		row("note:", c.Note)
+		row("note:", prefixed("this command ", c.Note))
 }
 
 func row(label, text string) string {

@@ -86,6 +86,7 @@ func runList(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
 	var repo *repository.Repository // of the last cluster
 	var snaps []catalog.Snapshot    // in repo
 	var unread error
+	early := earlyLines{}
 	for _, t := range targets {
 		var err error
 		if repo, err = t.Repository(ctx); err != nil {
@@ -93,6 +94,9 @@ func runList(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
 		}
 		snaps, err = repo.Marked(ctx)
 		rows, unread = append(rows, BackupRows(t.Cluster.Name, snaps)...), errors.Join(unread, err)
+		if !a.JSON() && slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.Line != snaps[0].Line }) {
+			early.add(ctx, repo)
+		}
 		for _, s := range repo.Changes().Trust.Last().Suspect {
 			a.PrintNote("warning: backup %s of %s has no valid signature, and counts only if it is named", s.ID,
 				s.Time.Format(time.RFC3339))
@@ -105,6 +109,8 @@ func runList(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
 	if a.JSON() {
 		return cmp.Or(a.PrintJSON(rows), partly)
 	}
+
+	early.joinBackups(rows)
 	if err := a.Table(listTable(rows, len(targets) > 1, time.Now())); err != nil {
 		return err
 	}
@@ -118,7 +124,7 @@ func runList(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
 		noteDamage(a, snaps)
 		noteLines(a, rows)
 		if unread == nil {
-			noteRanges(ctx, a, repo, snaps)
+			noteRanges(ctx, a, repo, snaps, early)
 		}
 	}
 	return partly

@@ -22,6 +22,7 @@ const summaryReads = 10
 func listRanges(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
 	rows := catalog.Ranges{}
 	var unread error
+	early := earlyLines{}
 	for _, t := range targets {
 		repo, err := t.Repository(ctx)
 		if err != nil {
@@ -29,6 +30,7 @@ func listRanges(ctx context.Context, a *cli.App, targets []*wiring.Target) error
 		}
 		ranges, err := repo.AllRanges(ctx)
 		rows, unread = append(rows, ranges...), errors.Join(unread, err)
+		early.add(ctx, repo)
 		queue := repo.Changes().Queue
 		for _, span := range queue.Spans(ctx) {
 			a.PrintNote("the changes of %s wait for a store in %s; only this machine reads them there", span, queue)
@@ -41,7 +43,7 @@ func listRanges(ctx context.Context, a *cli.App, targets []*wiring.Target) error
 	if a.JSON() {
 		return cmp.Or(a.PrintJSON(rows), partly)
 	}
-	return cmp.Or(printRanges(a, rows), partly)
+	return cmp.Or(printRanges(a, early.joinRanges(rows)), partly)
 }
 
 // rangeMeanings explain the column STATE.
@@ -67,7 +69,7 @@ func printRanges(a *cli.App, ranges catalog.Ranges) error {
 		}
 	}
 	if header[0] == "LINE" {
-		a.PrintNote("a line is one unbroken history of etcd; each restore begins a new one")
+		a.PrintNote("LINE names a history of etcd; each restore begins a new one")
 	}
 	return nil
 }
@@ -101,9 +103,10 @@ func rangeTable(ranges catalog.Ranges, isBrief bool) (header []string, table [][
 }
 
 // noteRanges prints the times and revisions that can be restored.
-func noteRanges(ctx context.Context, a *cli.App, repo *repository.Repository, snaps []catalog.Snapshot) {
+func noteRanges(ctx context.Context, a *cli.App, repo *repository.Repository, snaps []catalog.Snapshot,
+	early earlyLines) {
 	ranges, _ := repo.Ranges(ctx, snaps, summaryReads) // the summary shows what is unknown, and --ranges why
-	if len(ranges) == 0 {
+	if ranges = early.joinRanges(ranges); len(ranges) == 0 {
 		return
 	}
 

@@ -53,7 +53,7 @@ func (c hostlessCall) showBegun(t *wiring.Target, result hostless.Result) error 
 	default:
 		c.say("\n%s", describeDataDir(result))
 		c.say("1. Start etcd on it.")
-		c.say("2. Verify and record the restore. Until then, new backups raise an alarm.")
+		c.say("2. Verify and record the restore. Until then, backups come with a warning.")
 		c.sayCommand(out.LastCommand)
 	}
 	return nil
