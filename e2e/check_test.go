@@ -21,7 +21,7 @@ func TestCheckAdvisesNoStartWithoutData(t *testing.T) {
 	s.Members[2].Wipe(t)
 	r := s.run("check", "dcs")
 	for _, want := range []string{"quorum lost: etcd is stopped on etcd1 and etcd2, and", "requorum repair dcs",
-		"etcd on etcd3 is stopped", "do not start it, because its data dir has no database"} {
+		"member etcd3 is stopped", "do not start it, because its data dir has no database"} {
 		if !strings.Contains(r.Stdout+r.Stderr, want) {
 			t.Errorf("check does not report %q:\n%s", want, r)
 		}

@@ -126,8 +126,8 @@ func TestDataDirsOfThreeMembers(t *testing.T) {
 	third.Kill(t)
 	s.run("restore", "--data-dir", first.DataDir).Exits(t, command.ExitRefused, "etcd still answers", s.Members[1].Name)
 	s.lose()
-	s.run("repair", "--yes").Exits(t, command.ExitError, "requorum restore dcs --data-dir DIR", "not seen")
-	s.run("restore", "dcs").Exits(t, command.ExitUsage, "requorum restore dcs --data-dir DIR", "not seen")
+	s.run("repair", "--yes").Exits(t, command.ExitError, "requorum restore dcs --data-dir DIR", "has not saved")
+	s.run("restore", "dcs").Exits(t, command.ExitUsage, "requorum restore dcs --data-dir DIR", "has not saved")
 	s.run("export", "--prepared", "-f", "db").Exits(t, command.ExitOK, "need this one file", "--data-dir")
 	s.run("restore", "--data-dir", first.DataDir, "--yes").Exits(t, command.ExitRefused, "--fenced "+third.Name)
 

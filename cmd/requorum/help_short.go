@@ -36,7 +36,8 @@ Without a configuration, give --store DIR or --store s3://BUCKET:
   requorum restore --store DIR --data-dir /var/lib/etcd
   requorum restore-keys default KEY --store DIR --endpoints HOST:2379
 
-With one cluster, only restore, rollback and restore-keys need its name.
+CLUSTER is its name in the configuration, or else "default". If there is only
+one, you can leave it out, except for restore, rollback and restore-keys.
 Add --plan to change nothing, -v for every step, or -o json for scripts.
 
 More:

@@ -32,7 +32,7 @@ func (m Member) symptom() Finding {
 	case m.Proves == cluster.AnswerNothingListens && m.Name == m.Endpoint:
 		p.What, p.Advice = "etcd on "+m.Name+" is stopped: nothing listens there", ""
 	case m.Proves == cluster.AnswerNothingListens:
-		p.What, p.Advice = fmt.Sprintf("etcd on %s is stopped: nothing listens at %s", m.Name, m.Endpoint), ""
+		p.What, p.Advice = fmt.Sprintf("member %s is stopped: nothing listens at %s", m.Name, m.Endpoint), ""
 	case m.Proves == cluster.AnswerQuorum:
 		p.Severity, p.Name = problem.Unknown, Access
 	case m.hidden():

@@ -15,8 +15,11 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// summaryReads is the number of manifests that list reads for the line about ranges below its table.
-const summaryReads = 10
+// Below its table, list shows this many of the newest ranges, and reads at most this many manifests for them.
+const (
+	summaryRanges = 2
+	summaryReads  = 10
+)
 
 // listRanges prints which revisions can be restored exactly, and the gaps between them.
 func listRanges(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
@@ -110,15 +113,28 @@ func noteRanges(ctx context.Context, a *cli.App, repo *repository.Repository, sn
 		return
 	}
 
-	newest, now := ranges[len(ranges)-1], cli.Now()
-	if newest.State != catalog.RangeExact {
+	if ranges[len(ranges)-1].State != catalog.RangeExact {
 		a.PrintNote("it is unknown which states between the backups can be restored (see --ranges)")
 		return
 	}
 
+	isInexact := func(r catalog.Range) bool { return r.State != catalog.RangeExact }
+	exact := slices.DeleteFunc(slices.Clone(ranges), isInexact)
+	shown := exact[max(0, len(exact)-summaryRanges):]
+
 	a.PrintNote("besides these backups, you can restore:")
-	if !newest.From.IsZero() && newest.From.Before(newest.Until) {
-		a.PrintNote("  a time from %s to %s", summary.Moment(newest.From, now), summary.Moment(newest.Until, now))
+	for _, r := range shown {
+		a.PrintNote("  every revision from %d to %d%s", r.First, r.Last, describeTimes(r, cli.Now()))
 	}
-	a.PrintNote("  %s (see --ranges)", ranges.Summary())
+	if len(shown) < len(ranges) {
+		a.PrintNote("--ranges shows the earlier revisions, and the gaps")
+	}
+}
+
+// describeTimes returns the times of a range in parentheses, or "" if it has no duration.
+func describeTimes(r catalog.Range, now time.Time) string {
+	if r.From.IsZero() || !r.From.Before(r.Until) {
+		return ""
+	}
+	return fmt.Sprintf(" (%s to %s)", summary.Moment(r.From, now), summary.Moment(r.Until, now))
 }

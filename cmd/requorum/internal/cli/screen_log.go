@@ -37,7 +37,7 @@ type screenLog struct {
 const clusterKey = "cluster"
 
 // detailKeys are the attributes that a screen does not show of an ordinary event.
-var detailKeys = []string{"run", "due", "late", "attempt", "stream", "after", "role", "version"}
+var detailKeys = []string{"run", "due", "late", "attempt", "stream", "after", "role", "version", "kind"}
 
 // lineBreak matches the end of a line in an error, with the indent of the next one.
 var lineBreak = regexp.MustCompile(`\n *`)

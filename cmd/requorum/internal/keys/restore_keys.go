@@ -43,8 +43,8 @@ func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 		Long: `Compares keys of a past state with the running cluster, shows what it would write, asks, and writes. It
 creates missing keys; --overwrite also resets changed ones.
 
-Without --at, a missing KEY gets its last stored value. With --prefix, --all-keys, --overwrite or --exact,
-the values come from the newest backup instead, without captured changes.
+A single deleted KEY gets the value that it had before its deletion. With --prefix, --all-keys, --overwrite or
+--exact, the values are those of the newest backup; give --at for a later or an earlier moment.
 
 The command skips keys with a lease, Patroni's own keys except config, and keys that somebody changes
 meanwhile. It also skips keys whose past value is uncertain, and then exits with 3.
@@ -82,7 +82,7 @@ After an interruption, repeat the same command.`,
 	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
 	wiring.AddAt(cmd, &f.At)
-	flags.Lookup("at").Usage = "`REVISION`, moment such as \"2h ago\", or backup ID (default: last stored value, " +
+	flags.Lookup("at").Usage = "`REVISION`, moment such as \"2h ago\", or backup ID (default: before the deletion, " +
 		"or newest backup)"
 	flags.BoolVar(&f.Overwrite, "overwrite", false, "also reset keys that have another value by now")
 	flags.BoolVar(&f.Exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")

@@ -178,18 +178,19 @@ func describeBackups(a *cli.App, c *check.Result) string {
 	if c.LastBackup != nil {
 		last = fmt.Sprintf("last backup %s old", catalog.Age(clock.Seconds(c.LastBackup.AgeSeconds)))
 	}
-	if c.Capture != nil {
-		what := "all stored"
-		isBehind := slices.ContainsFunc(c.Problems, func(p check.Entry) bool { return p.Name == health.Capture })
-		switch {
-		case isBehind:
-			what = "changes stored until"
-		case a.IsBriefScreen():
-			what = "changes saved"
-		}
-		last += fmt.Sprintf(", %s %s ago", what, catalog.Age(clock.Seconds(c.Capture.AgeSeconds)))
+	if c.Capture == nil {
+		return last
 	}
-	return last
+
+	age := clock.Seconds(c.Capture.AgeSeconds)
+	isBehind := slices.ContainsFunc(c.Problems, func(p check.Entry) bool { return p.Name == health.Capture })
+	switch {
+	case a.IsBriefScreen() && age < time.Second:
+		return last + ", changes stored until now"
+	case a.IsBriefScreen(), isBehind:
+		return last + ", changes stored until " + catalog.Age(age) + " ago"
+	}
+	return last + ", all stored " + catalog.Age(age) + " ago"
 }
 
 // showVerdict prints the first line of a result. Monitoring systems read only this line, so in a pipe it stays whole,
