@@ -21,7 +21,7 @@ func OfferInit(cluster string) advice.Choice {
 	return advice.Run("init", cluster).Inheriting(advice.NoEndpoints).
 		OnlyIf("a member still has its data").
 		After("start no member yet; log in as root where that data is").
-		Noting("adds the members to the configuration (if systemd does not start etcd, add --data-dir DIR)")
+		Noting("adds the members to the configuration (without a systemd unit, add --data-dir DIR)")
 }
 
 // OfferStore is [OfferDataDir] for a machine without a configuration.

@@ -266,7 +266,7 @@ func (c *cluster) offerStartByHand() []advice.Choice {
 	if !isAloneAndStopped || c.WentBack != nil {
 		return nil
 	}
-	return []advice.Choice{c.run("check").After("start etcd as usual").
+	return []advice.Choice{c.run("check").After("start it as usual").
 		OnlyIf("etcd has only stopped, and is a single member without Patroni")}
 }
 

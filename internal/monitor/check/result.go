@@ -153,6 +153,11 @@ func DescribeMembers(all []Member, serving health.Serving) string {
 	return text
 }
 
+// HasAllStored reports whether the stores have all changes that the members had when they were asked.
+func (c *Result) HasAllStored() bool {
+	return c.Capture != nil && c.observed.Answered() && !c.Capture.StoredUntil.Before(c.observed.Time)
+}
+
 // Critical returns the problems with which etcd itself is not healthy, or may not be. Those of its backups and agents
 // do not count.
 func (c *Result) Critical() (problems []Entry) {

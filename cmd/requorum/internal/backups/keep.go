@@ -22,10 +22,10 @@ func NewKeepCommand(env *wiring.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "keep [CLUSTER] ID",
 		Short: "Protect a backup from the retention",
-		Long: `Protects a backup until you release it: no retention deletes it, and it does not count for any rule. If it
-was marked for deletion, it loses that mark. ID is an id or a unique prefix of one, or what "requorum show" takes.
-Imported backups are protected without this command. Releasing the last backup before a large loss of keys confirms
-that loss.`,
+		Long: `Protects a backup from the retention until you release it. ID is anything that "requorum show" takes. A
+protected backup counts for no rule of the retention. Imported backups are protected anyway.
+
+After many keys were deleted, the last backup that has them is kept. Release it to confirm the deletion.`,
 		Args: env.ExactArgs("CLUSTER", "ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runKeep(cmd.Context(), env, &from, args[0], args[1], release)

@@ -55,7 +55,7 @@ func explainExpiring(a *cli.App, rows []listed) {
 	if last != first {
 		when = "between " + first + " and " + last
 	}
-	a.PrintNote(`"expiring": deleted %s, as the retention says; requorum keep prevents that`, when)
+	a.PrintNote(`"expiring": will be deleted %s. To prevent that, run "requorum keep ID"`, when)
 }
 
 // noteDamage prints the damaged copies of backups that another store still has.

@@ -29,7 +29,9 @@ func NewShowCommand(env *wiring.Env) *cobra.Command {
 		Use:        "show [CLUSTER] [ID]",
 		SuggestFor: []string{"info", "describe", "inspect"},
 		Short:      "Show what one backup contains, and how it was checked",
-		Long: `ID is an id or a unique prefix of one, "latest" (the default), a revision, or a moment such as "2h ago",
+		Long: `Shows the details of one backup.
+
+ID is an id or a unique prefix of one, "latest" (the default), a revision, or a moment such as "2h ago",
 "15:10" or 2026-11-22T05:55:00Z (the last backup at or before it). -v adds the checksums.`,
 		Args: env.ClusterAndOptional,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -100,7 +102,7 @@ func showManifest(a *cli.App, snap catalog.Snapshot, m catalog.Manifest, drill *
 	line := func(name, format string, args ...any) {
 		safetext.Linef(a.Out, "%-14s %s", name, strings.TrimSpace(fmt.Sprintf(format, args...)))
 	}
-	line("backup", "%s of cluster %s, line %s", m.ID, m.Cluster, m.Line)
+	line("backup", "%s of cluster %s, in its history %s", m.ID, m.Cluster, m.Line)
 	line("taken", "%s (%s ago), source %s", m.Time.Format(time.RFC3339), cli.AgeOf(time.Now(), m.Time), m.Source)
 	compacted := "never compacted"
 	if m.CompactRevision > 0 {
@@ -146,7 +148,7 @@ func showManifest(a *cli.App, snap catalog.Snapshot, m catalog.Manifest, drill *
 	case !snap.VerifiedAt.IsZero():
 		line("status", "verified at %s", snap.VerifiedAt.Format(time.RFC3339))
 	default:
-		line("status", "not verified since it was taken")
+		line("status", "checked when it was taken; not verified in the store since then")
 	}
 	switch {
 	case drill == nil:

@@ -40,8 +40,8 @@ func NewCheckCommand(env *wiring.Env) *cobra.Command {
 		Aliases:    []string{"status"},
 		SuggestFor: []string{"health", "doctor", "info"},
 		Short:      "Check the members, the clients and the age of the backups",
-		Long: `For people and for monitoring systems. It only reads, and writes a summary line first. The exit code is
-0 ok, 1 warning, 2 critical, 3 unknown. "requorum status" is the same command.`,
+		Long: `Shows the health of etcd, its clients and the backups, and changes nothing. The first line is a summary.
+The exit code is 0 ok, 1 warning, 2 critical, 3 unknown. "requorum status" is the same command.`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return runCheck(cmd.Context(), env, &from, args, wait) },
 	}
@@ -185,8 +185,8 @@ func describeBackups(a *cli.App, c *check.Result) string {
 	age := clock.Seconds(c.Capture.AgeSeconds)
 	isBehind := slices.ContainsFunc(c.Problems, func(p check.Entry) bool { return p.Name == health.Capture })
 	switch {
-	case a.IsBriefScreen() && age < time.Second:
-		return last + ", changes stored until now"
+	case a.IsBriefScreen() && c.HasAllStored():
+		return last + ", no unsaved changes"
 	case a.IsBriefScreen(), isBehind:
 		return last + ", changes stored until " + catalog.Age(age) + " ago"
 	}
@@ -228,7 +228,7 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 		safetext.Linef(out, "not seen: %s", c.Unseen)
 	}
 	if r := c.Readiness; r != nil && !a.UsesFlags() {
-		safetext.Linef(out, "readiness: %s", describeReadiness(a, r))
+		safetext.Linef(out, "%s", describeReadiness(a, r))
 	}
 	for _, m := range c.Members {
 		role := ""
@@ -250,9 +250,9 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 // describeReadiness returns the parts of a result. A screen gets only the age, if no part needs attention.
 func describeReadiness(a *cli.App, r *readiness.Result) string {
 	if proven := r.ProvenAt(); a.IsBriefScreen() && !proven.IsZero() {
-		return "the checks for a restore passed " + catalog.Age(max(0, cli.Now().Sub(proven))) + " ago"
+		return "a restore would work, as checked " + catalog.Age(max(0, cli.Now().Sub(proven))) + " ago"
 	}
-	return r.Describe(a.Complete, cli.Now())
+	return "readiness: " + r.Describe(a.Complete, cli.Now())
 }
 
 // describeUntried returns which parts of a restore were not tried, or "". Only a configuration can try them.

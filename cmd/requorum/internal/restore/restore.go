@@ -29,8 +29,8 @@ func NewRestoreCommand(env *wiring.Env) *cobra.Command {
 starts etcd, and checks that etcd and its clients, such as Patroni, work again. The old data dirs are kept
 as DIR.before-RUN.
 
-If it could lose data that you have not given up, it refuses (exit code 14), and prints the risk and the
-command that continues. --yes does not override that. After an interruption, the same command continues, and
+If data could be lost, it refuses (exit code 14), and prints the risk and the flag that accepts it. --yes
+accepts no such risk. After an interruption, the same command continues, and
 "requorum rollback" undoes it.
 
 With --data-dir, it needs no configuration, root or SSH, and you stop and start etcd yourself:

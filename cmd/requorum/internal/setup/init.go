@@ -36,22 +36,19 @@ func NewInitCommand(env *wiring.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init [CLUSTER]",
 		Short: "Write the configuration for the etcd here, and take the first backup",
-		Long: `Sets up the backups of an etcd cluster.
+		Long: `Sets up backups: it writes requorum.yaml, checks it, and takes the first backup. It changes nothing in etcd.
 
-Run it on a machine with an etcd member, or give --endpoints. It reads how etcd runs there, asks etcd for the
-other members, and inspects those that it can reach by SSH. Then it writes requorum.yaml, or
-/etc/requorum/requorum.yaml for root if the package is installed; -c names another file. It asks where to
-store backups and whether to encrypt them, and tests the store before it writes anything. Then it checks the
-configuration, and takes the first backup. Backups are signed with a new key, requorum-signing.key.
+Run it on a machine with an etcd member, or give --endpoints. It finds the other members, and inspects them by SSH. It
+asks where to store backups, and whether to encrypt them. Backups are signed with a new key, requorum-signing.key. The
+cluster is called etcd unless you give another name.
 
-With the package, it enables the service, which takes that backup. First it names the secrets that the service
-needs, and asks; without a terminal, give --share-secrets. It shares no temporary credentials, and no access to SSH.
-It also asks whether a timer may check daily, as root, that a restore would work; without a terminal, give
---daily-check. Exit code 3 means that the service, the daily check or a restore would fail.
+If requorum is installed from its deb or rpm package, root's file is /etc/requorum/requorum.yaml, and init also enables
+the systemd service. It asks before that service gets the store's credentials and etcd's TLS files; the service never
+gets SSH keys or temporary credentials. It also offers a daily check, as root, that a restore would work. Exit code 3
+means that the service, that check or a restore would fail.
 
-If you repeat it, it does only what is left, such as starting the service or adding the members: keys and settings
-stay. It changes nothing in etcd. The cluster is called etcd unless you give another name. A new name adds a cluster
-to the configuration, by default with the stores and keys of the first one.`,
+If you repeat it, it does only what is left; keys and settings stay. A new name adds a cluster, by default with the
+stores and keys of the first one.`,
 		Example: `  requorum init dcs
   requorum init dcs --store /mnt/backups --encrypt
   requorum init dcs --store s3://backups --encrypt --share-secrets --daily-check

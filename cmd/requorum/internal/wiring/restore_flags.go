@@ -56,7 +56,8 @@ func (f *RestoreFlags) Add(cmd *cobra.Command) {
 	flags.StringVar(&f.Members, "members", "",
 		"with --as: `FILE` that lists the new members, as in a configuration")
 	flags.StringArrayVar(&f.Without, "without", nil, "leave the member `NAME` out; may be repeated")
-	flags.StringArrayVar(&f.Fenced, "fenced", nil, "the member `NAME` is powered off and stays so; may be repeated")
+	flags.StringArrayVar(&f.Fenced, "fenced", nil,
+		"confirm that the old member `NAME` stays powered off; may be repeated")
 	flags.StringVar(&f.targetVersion, "target-version", "",
 		"`VERSION` of the etcd servers that will start, such as 3.5.35 (default as found)")
 	f.scopeFlags.add(flags)
