@@ -64,7 +64,8 @@ func (u *unit) replace(c Cluster) {
 	if u.cluster.Settings == c.Settings {
 		return
 	}
-	u.s.o.Log.Info("the cluster has a new configuration", "cluster", u.name)
+	u.s.o.Log.Info("the cluster has a new configuration", "cluster", u.name,
+		onscreen.Say("its new settings from the configuration file are in use"))
 	u.cluster = c
 	close(u.changed)
 	u.changed = make(chan struct{})

@@ -17,12 +17,12 @@ const program = `(?:sudo )?(?:\S*requorum'?|etcdctl|etcdutl|systemctl|journalctl
 var commandLine = regexp.MustCompile(`^ +` + program + ` `)
 
 // unbroken matches what must stay on one line, so that it can be pasted: a command up to the end of its clause, quoted
-// text, a flag with its value, or else a word. The number of a step stays with what follows it, and no line
-// may begin with the second word of "not encrypted".
+// text, a flag with its value, a size, a count of problems, or else a word. The number of a step stays with what
+// follows it, and no line may begin with the second word of "not encrypted".
 var unbroken = regexp.MustCompile("^ *(?:\\d\\. )?(?:\\S*`[^`]*`\\S*" + `|"[^"]*"\S*|` +
 	`(` + program +
 	`(?: (?:'[^']*'|[^\s;,]|[;,]\S)+)+\S*)` +
-	`|--[a-z-]+ (?:'[^']*'|[^\s-])\S*|not encrypted\S*|\S+)`)
+	`|--[a-z-]+ (?:'[^']*'|[^\s-])\S*|not encrypted\S*|\d[\d.]* (?:[kMGT]?B|problems?)\b\S*|\S+)`)
 
 // beforeProse matches a command that the rest of a sentence follows.
 var beforeProse = regexp.MustCompile(`^((?:[^']|'[^']*')+?) (?:shows|reads|and|or|to|if|with|is|has|for|on|the) `)

@@ -9,7 +9,7 @@ import (
 func TestWrapKeepsWordsAndCommands(t *testing.T) {
 	for _, command := range []string{"/bin/requorum -c '/a; b.yaml' restore dcs --at b1", "`patronictl resume main`",
 		"--accept-unverified main", "etcdctl --endpoints a,b user add root", "1. kubeadm reset --skip-phases=a -f",
-		"journalctl -u requorum", "sudo requorum repair"} {
+		"journalctl -u requorum", "sudo requorum repair", "32.8 kB", "0 problems"} {
 		for words := range 50 {
 			text := "  risk:   " + strings.Repeat("née ", words) + command + "; " + strings.Repeat("and more ", 20) + "\n"
 			got := Wrap(text, 80)

@@ -102,7 +102,12 @@ func showManifest(a *cli.App, snap catalog.Snapshot, m catalog.Manifest, drill *
 	line := func(name, format string, args ...any) {
 		safetext.Linef(a.Out, "%-14s %s", name, strings.TrimSpace(fmt.Sprintf(format, args...)))
 	}
-	line("backup", "%s of cluster %s, in its history %s", m.ID, m.Cluster, m.Line)
+
+	name := m.ID + " of cluster " + m.Cluster
+	if !a.IsBriefScreen() {
+		name += ", line " + m.Line
+	}
+	line("backup", "%s", name)
 	line("taken", "%s (%s ago), source %s", m.Time.Format(time.RFC3339), cli.AgeOf(time.Now(), m.Time), m.Source)
 	compacted := "never compacted"
 	if m.CompactRevision > 0 {

@@ -187,7 +187,9 @@ func describeBackups(a *cli.App, c *check.Result) string {
 	switch {
 	case a.IsBriefScreen() && c.HasAllStored():
 		return last + ", no unsaved changes"
-	case a.IsBriefScreen(), isBehind:
+	case a.IsBriefScreen():
+		return last + ", changes saved up to " + catalog.Age(age) + " ago"
+	case isBehind:
 		return last + ", changes stored until " + catalog.Age(age) + " ago"
 	}
 	return last + ", all stored " + catalog.Age(age) + " ago"
