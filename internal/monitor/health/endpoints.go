@@ -55,7 +55,8 @@ func JudgeUnnamed(o Observation) (_ Finding, exists bool) {
 	}
 
 	slices.Sort(serving)
-	what := "etcd serves at " + strings.Join(serving, ", ") + ", but no endpoint answers: " + strings.Join(configured, ", ")
+	what := fmt.Sprintf("etcd serves at %s, but no endpoint answers: %s", strings.Join(serving, ", "),
+		strings.Join(configured, ", "))
 	return NewFinding(problem.Critical, Unasked, what, "give the client URL of every member as the endpoints"), true
 }
 

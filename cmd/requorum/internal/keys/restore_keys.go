@@ -77,7 +77,8 @@ After an interruption, repeat the same command.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.Prefixes, "prefix", nil, "take KEY as a prefix, as etcdctl does, or give the `PREFIX` here; may be repeated")
+	flags.StringArrayVar(&f.Prefixes, "prefix", nil,
+		"take KEY as a prefix, as etcdctl does, or give the `PREFIX` here; may be repeated")
 	cli.AddKeyIsPrefix(cmd, &isPrefix)
 	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
