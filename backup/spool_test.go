@@ -211,3 +211,10 @@ func TestFullSpoolNamesItsQueue(t *testing.T) {
 		t.Errorf("with a queue: %v", err)
 	}
 }
+
+func TestSpoolByFlagsNamesItsFlag(t *testing.T) {
+	err := Spool{Dir: "/dev/null/spool", IsByFlags: true}.Ready(0)
+	if !errors.Is(err, ErrSpool) || !strings.Contains(err.Error(), "with --spool-dir") {
+		t.Errorf("got %v, want an error that names the flag", err)
+	}
+}

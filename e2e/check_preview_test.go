@@ -66,6 +66,25 @@ func TestStatusLosesMemberDuringWait(t *testing.T) {
 	}
 }
 
+func TestStatusSaysIfAllChangesAreSaved(t *testing.T) {
+	t.Parallel()
+	need.Programs(t, "script")
+	s, _, serve := newCapturedSite(t, 1)
+	expect := func(want string) {
+		t.Helper()
+		if r := s.startOnTerminal("status dcs").Wait(t); !strings.Contains(r.Stdout, want) {
+			t.Errorf("want %q: %s", want, r)
+		}
+	}
+
+	s.objectWith(s.put(11, 11))
+	serve.Kill(t)
+	expect("no unsaved changes")
+
+	s.put(12, 12)
+	expect("changes saved up to")
+}
+
 func (s *site) startOnTerminal(arguments string) *command.Command {
 	return command.Start(s.t, command.Options{Dir: s.dir, Env: []string{"REQUORUM_DETAIL=", "NO_COLOR=1"}}, "script",
 		"-qec", "stty cols 120; exec "+program+" "+arguments, "/dev/null")

@@ -181,13 +181,14 @@ func (s *Service) reportAlert(a Alert) {
 
 	fields := []slog.Attr{slog.String("cluster", a.Cluster), slog.String("problem", a.Name),
 		slog.String("severity", string(a.Severity)), slog.String("what", a.What)}
+	name := strings.ReplaceAll(a.Name, "_", " ")
 	switch isOpen := level == slog.LevelWarn; {
 	case isOpen && a.First != "":
-		fields = append(fields, slog.String("first", a.First), onscreen.Say("%s. First: %s", a.What, a.First))
+		fields = append(fields, slog.String("first", a.First), onscreen.Say("%s: %s. First: %s", name, a.What, a.First))
 	case isOpen:
-		fields = append(fields, onscreen.Say("%s", a.What))
+		fields = append(fields, onscreen.Say("%s: %s", name, a.What))
 	default:
-		fields = append(fields, onscreen.Say("this %s: %s", text, strings.ReplaceAll(a.Name, "_", " ")))
+		fields = append(fields, onscreen.Say("this %s: %s", text, name))
 	}
 	s.o.Log.LogAttrs(context.Background(), level, text, fields...)
 }

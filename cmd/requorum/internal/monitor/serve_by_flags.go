@@ -117,8 +117,7 @@ func logPlan(ctx context.Context, t *wiring.Target, from wiring.SourceFlags) {
 		keep := strings.Join(from.Keep, ",")
 		log.Info("will delete the backups that no rule keeps", "keep", keep,
 			"minimum", r.Minimum, "delete_after", r.DeleteAfter.String(), "changes", r.Changes.String(),
-			onscreen.Say("will keep %s, and at least %d backups; others are deleted after %s", keep, r.Minimum,
-				r.DeleteAfter))
+			onscreen.Say("will keep backups by the rules %s, and never fewer than %d", keep, r.Minimum))
 	} else {
 		log.Info("will delete nothing, because there is no --keep")
 	}
