@@ -86,6 +86,21 @@ func TestMissingKeyWithoutCapture(t *testing.T) {
 	s.expectValue("/app/02", "in the history of a backup")
 }
 
+func TestKeyDeletedBeforeARestoreLeadsToItsLog(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 2)
+	etcdtest.Delete(t, s.Client(t), "/app/01")
+	s.backup()
+	s.lose()
+	s.restore()
+
+	const log = "requorum log dcs /app/01 --since 1"
+	s.run("restore-keys", "dcs", "/app/01", "--yes").Exits(t, command.ExitOK, "before the last restore", log)
+	if shown := s.typed(log, command.ExitOK); !strings.Contains(strings.ToLower(shown), "delete") {
+		t.Errorf("the log lacks the deletion:\n%s", shown)
+	}
+}
+
 // An undo record has no version of etcd, so a drill that took it for the newest backup would run the built-in etcd.
 func TestDrillAfterRestoreKeys(t *testing.T) {
 	t.Parallel()

@@ -41,7 +41,7 @@ func (t Target) addFreeSpace(ctx context.Context, c *Result) {
 	if len(unseen) == 0 {
 		return
 	}
-	next := "that needs a configuration with members, from requorum init"
+	next := "that needs a configuration file with members"
 	if t.Distribution != "" {
 		next = string(t.Distribution) + " manages the machines"
 	} else if t.Restorer != nil {

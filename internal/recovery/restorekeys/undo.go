@@ -51,7 +51,7 @@ func save(ctx context.Context, f *state.Finder, client *cluster.Client, to safet
 	for _, warning := range result.Warnings {
 		f.Say("warning: %s", warning)
 	}
-	f.Say("saved the present state of %s as %s in %s", keys, result.ID, result.Stores[0])
+	f.Say("saved what an undo of %s needs, as %s in store %s", keys, result.ID, result.Stores[0])
 	return result.ID, nil
 }
 

@@ -41,7 +41,7 @@ func (w *Writer) describeLoss(p restore.Plan) {
 func (w *Writer) describeLaterWrites(s restore.Source) {
 	switch {
 	case s.Captured > 0:
-		w.line("  Any writes after revision %d of %s are lost.", s.Revision, Moment(s.Time, w.Now))
+		w.line("  Any writes after revision %d (%s) are lost.", s.Revision, Moment(s.Time, w.Now))
 	case s.Kind == "store" && !s.Past && !s.Time.IsZero():
 		w.line("  Any writes after %s are lost.", Moment(s.Time, w.Now))
 	default:

@@ -51,7 +51,7 @@ snapshot. It is refused if it is of another cluster, or not newer than the newes
 	flags := cmd.Flags()
 	flags.StringVar(&f.File, "from-file", "", "store the snapshot in `FILE` instead of taking one")
 	flags.StringVar(&f.ReplaceLine, "replace-line", "",
-		"with --from-file: begin a new history, instead of the one with this `ID`")
+		"with --from-file: the `ID` that a refusal names, to accept a file of a restored etcd")
 	flags.BoolVar(&f.Prove, "prove", false, "also compare the snapshot with the HashKV of a running follower")
 	flags.BoolVar(&f.Held, "refuse-held", false, "take no backup while the cluster is being restored; for cron")
 	flags.BoolVar(&f.Unencrypted, "unencrypted", false, "store it unencrypted although earlier backups are encrypted")

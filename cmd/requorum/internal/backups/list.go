@@ -111,7 +111,8 @@ func runList(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
 	}
 
 	early.joinBackups(rows)
-	if err := a.Table(listTable(rows, len(targets) > 1, time.Now())); err != nil {
+	layout := listLayout{hasClusters: len(targets) > 1, isBrief: a.IsBriefScreen()}
+	if err := a.Table(listTable(rows, layout, time.Now())); err != nil {
 		return err
 	}
 	if len(rows) == 0 {

@@ -10,17 +10,27 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
+// A listLayout decides which columns a table of backups has.
+type listLayout struct {
+	hasClusters bool // there are several
+	isBrief     bool // the sizes can give way to the notes
+}
+
 // listTable returns the backups as a table for a terminal of 80 columns. A column without information is left out.
-func listTable(rows []listed, severalClusters bool, now time.Time) (header []string, table [][]string) {
+func listTable(rows []listed, layout listLayout, now time.Time) (header []string, table [][]string) {
 	any := func(is func(listed) bool) bool { return slices.ContainsFunc(rows, is) }
 	old := findOldLines(rows)
 	notes := func(r listed) string { return backupNotes(r, rows, old) }
+	hasNotes := any(func(r listed) bool { return notes(r) != "" })
+	hasDrills := any(func(r listed) bool { return r.Drill != nil })
+	lacksRoom := layout.isBrief && hasNotes && hasDrills
+
 	columns := []struct {
 		name  string
 		shown bool
 		cell  func(listed) string
 	}{
-		{"CLUSTER", severalClusters, func(r listed) string { return r.Cluster }},
+		{"CLUSTER", layout.hasClusters, func(r listed) string { return r.Cluster }},
 		{"ID", true, func(r listed) string { return r.ID }},
 		{"TIME", true, func(r listed) string { return r.Time.Format(time.RFC3339) }},
 		{"REVISION", true, func(r listed) string {
@@ -29,15 +39,15 @@ func listTable(rows []listed, severalClusters bool, now time.Time) (header []str
 			}
 			return strconv.FormatInt(r.Revision, 10)
 		}},
-		{"STORED", true, func(r listed) string { return catalog.Size(r.StoredBytes) }},
+		{"STORED", !lacksRoom, func(r listed) string { return catalog.Size(r.StoredBytes) }},
 		{"VERIFIED", true, func(r listed) string { return verdict(now, r.VerifiedAt, r.Failed) }},
-		{"DRILLED", any(func(r listed) bool { return r.Drill != nil }), func(r listed) string {
+		{"DRILLED", hasDrills, func(r listed) string {
 			if r.Drill == nil {
 				return "-"
 			}
 			return verdict(now, &r.Drill.Time, !r.Drill.OK)
 		}},
-		{"NOTES", any(func(r listed) bool { return notes(r) != "" }), notes},
+		{"NOTES", hasNotes, notes},
 	}
 	table = make([][]string, len(rows))
 	for _, c := range columns {

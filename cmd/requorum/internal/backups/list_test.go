@@ -18,10 +18,11 @@ func TestListFits(t *testing.T) {
 	drilled.Drill = &drilledBy{Time: now.Add(-100 * time.Hour)}
 	marked := row
 	marked.DeleteAt = &now
-	for name, rows := range map[string][]listed{"drilled": {row, drilled}, "marked": {row, marked}} {
+	for name, rows := range map[string][]listed{"drilled": {row, drilled}, "marked": {row, marked},
+		"both": {drilled, marked}} {
 		var out strings.Builder
 		a := &cli.App{Streams: cli.Streams{Out: &out}}
-		header, table := listTable(rows, false, now)
+		header, table := listTable(rows, listLayout{isBrief: true}, now)
 		if err := a.Table(header, table); err != nil {
 			t.Fatal(err)
 		}

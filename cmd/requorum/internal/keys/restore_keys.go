@@ -239,12 +239,23 @@ func (r *keysRun) noteUnknownKeys(ctx context.Context, point state.Point) error 
 			return err
 		case first == "":
 			r.target.PrintNote("warning: that state has no key %s; is it spelled right?", state.ShowKey(key))
+			r.offerEarlierLines(key)
 		case first != key:
 			r.target.PrintNote("warning: that state has no key %s; for the keys that begin with it, give --prefix",
 				state.ShowKey(key))
 		}
 	}
 	return nil
+}
+
+// offerEarlierLines prints how to find a key that was deleted before a restore, because the search ends there.
+func (r *keysRun) offerEarlierLines(key string) {
+	if current, _ := catalog.Current(r.finder.Lines); current.Parent == "" {
+		return
+	}
+
+	log := advice.Run("log", r.target.Cluster.Name, key).With(advice.Flag{Name: "--since", Value: "1"})
+	r.target.PrintNote("if it was deleted before the last restore, this shows when: %s", r.target.Spell(log.Command))
 }
 
 // findFirstKey returns the first key of a state that has a prefix, or "".

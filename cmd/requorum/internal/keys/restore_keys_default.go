@@ -29,7 +29,7 @@ func noteDefaultStates(t *wiring.Target, r restorekeys.Request) {
 			continue
 		}
 		t.PrintNote("%s gets its last known value (%s)", key, origin)
-		t.PrintNote("warning: what is saved does not include its deletion, so the key can have had a later value")
+		t.PrintNote("warning: no backup shows when it was deleted, so the key can have had a later value")
 	}
 }
 

@@ -61,7 +61,7 @@ For several members or Patroni, run that once: it writes one file, and prints th
 	flags := cmd.Flags()
 	flags.StringVar(&f.At, "at", "",
 		"`WHAT` to restore: a backup ID, a revision, or a moment such as \"2h ago\" "+
-			"(default newest, including captured changes)")
+			"(default: the newest backup, and the writes saved since)")
 	flags.StringVar(&f.Before, "before", "", "the state before the last change of `KEY`")
 	flags.StringVar(&f.From, "from", "",
 		"`SOURCE`: store, store:NAME, survivor:MEMBER or file:PATH "+
