@@ -44,14 +44,14 @@ func save(ctx context.Context, f *state.Finder, client *cluster.Client, to safet
 		}
 	}
 	keys := catalog.Count(len(steps), "key")
-	result, err := to.Store(ctx, file, keys+" before restore-keys")
+	result, err := to.Store(ctx, file, "state of "+keys+" before restore-keys")
 	if err != nil {
 		return "", err
 	}
 	for _, warning := range result.Warnings {
 		f.Say("warning: %s", warning)
 	}
-	f.Say("saved what an undo of %s needs, as %s in store %s", keys, result.ID, result.Stores[0])
+	f.Say("saved a safety copy for the undo: %s (%s, in store %s)", result.ID, keys, result.Stores[0])
 	return result.ID, nil
 }
 

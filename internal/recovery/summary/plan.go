@@ -124,9 +124,9 @@ func (w *Writer) describeCluster(p restore.Plan) {
 	case p.Elsewhere != "":
 		w.line("  Its members are %s.", members)
 	case len(disks) == 0:
-		w.line("  No working cluster answers on %s, and no data was found on disk.", members)
+		w.line("  etcd does not work on %s, and no data was found on disk.", members)
 	default:
-		w.line("  No working cluster answers on %s. The old data on %s is kept.", members, join(disks))
+		w.line("  etcd does not work on %s. The old data on %s is kept.", members, join(disks))
 	}
 }
 

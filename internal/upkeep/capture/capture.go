@@ -152,7 +152,7 @@ func (c *capture) runSessions(ctx context.Context) {
 		isNews := c.watchErr == nil || errors.Is(c.watchErr, errNotBegun) || errors.Is(err, errBroken)
 		if ctx.Err() == nil && isNews {
 			c.Log.Warn("the capture of changes is interrupted", "error", err,
-				onscreen.Say("the backup of changes is paused: %v", err))
+				onscreen.Say("the capture of changes is paused: %v", err))
 		}
 		if c.watchErr = err; errors.Is(err, errBroken) {
 			c.stream, c.unanswered = nil, nil

@@ -59,7 +59,7 @@ func (c *capture) guard(ctx context.Context) {
 			continue
 		}
 		c.Log.Info("capture has needed a backup", "reason", reason,
-			onscreen.Say("that backup was outside the schedule: the saving of changes starts from it"))
+			onscreen.Say("that was an extra backup, as the starting point for the capture of changes"))
 		if wait, taken, pause = 0, time.Now(), min(2*pause, longestPause); !isRepeated {
 			pause = shortestPause
 		}

@@ -106,7 +106,9 @@ func backupNotes(r listed, all []listed, oldLines map[string]bool) string {
 	case r.Imported:
 		notes = append(notes, "import")
 	case oldLines[r.Line]:
-		notes = append(notes, "old history")
+		if r.DeleteAt == nil { // both notes would not fit
+			notes = append(notes, "old history")
+		}
 	case !r.Current && differ(func(other listed) bool { return other.Cluster != r.Cluster || other.Line == r.Line }):
 		notes = append(notes, "other history")
 	}

@@ -39,10 +39,9 @@ func NewServeCommand(env *wiring.Env) *cobra.Command {
 		Use:   "serve [CLUSTER]",
 		Short: "Run scheduled backups and drills, with alerts, metrics and a status page",
 		Long: `Takes backups on a schedule, and watches etcd. It serves a status page, metrics and a JSON API.
-After SIGTERM or Ctrl-C, running work gets the time of the setting serve.grace to end, and the exit code is 0.
+SIGTERM or Ctrl-C stops it, with exit code 0. Work that has begun gets a minute to end (setting: serve.grace).
 
-SIGHUP reloads the configuration. A valid one applies immediately and stops no run. An invalid one is rejected with an
-alert, and the old one stays in use. Several replicas share the clusters if election is configured.
+SIGHUP reloads the configuration file. If the file is invalid, you get an alert, and the old settings stay.
 
 With --store, it backs up the one CLUSTER (by default "default") without a configuration, and captures its changes. It
 deletes nothing without --keep. After init, leave --store out: the schedule is then in the configuration file, as

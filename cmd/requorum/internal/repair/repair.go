@@ -50,16 +50,16 @@ func NewRepairCommand(env *wiring.Env, run Program) *cobra.Command {
 		Use:        "repair [CLUSTER]",
 		SuggestFor: []string{"fix", "heal"},
 		Short:      "Find out why etcd is not healthy, and repair it",
-		Long: `Names the cause and the remedy that loses least, asks, applies it, and checks again. A remedy is a start of
-etcd, or a command such as replace-member, restore, restore-keys or defrag, with all of its refusals. Where only
-a person can help, it says what to do, and exits with 1.
+		Long: `Finds out what is wrong, and proposes the remedy that loses least: a start of etcd, replace-member, restore,
+restore-keys or defrag. It asks before it applies that, and then checks again. Where only a person can help, it says
+what to do, and exits with 1.
 
 It also asks what only you can know, such as whether a machine is gone. --yes does not answer that (exit code 14).
 Without a configuration, run it as root on the machine of a member.
 
-With --store and --identity-file, it first recovers the configuration from the newest backup. If all machines are
-new, it rebuilds the cluster on them, and starts the service. After a stop, repeat the same command. With
---endpoints, or if no backup has a configuration, it skips this, and cannot read data dirs.`,
+If the configuration is lost, give --store and --identity-file, and no --endpoints: it is then recovered from the
+newest backup. If all machines are new, repair rebuilds the cluster on them, and starts the service. After an
+interruption, repeat the same command.`,
 		Example: "  requorum repair\n  requorum repair --store s3://backups/etcd --identity-file requorum.key",
 		Args:    cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -70,9 +70,9 @@ stores and keys of the first one.`,
 	flags.BoolVar(&f.encrypt, "encrypt", false, "encrypt backups with requorum.key, which is created unless it exists")
 	flags.BoolVar(&f.unencrypted, "unencrypted", false, "do not encrypt backups")
 	flags.BoolVar(&f.shareSecrets, "share-secrets", false,
-		"do not ask before the service or cron gets the store's credentials and etcd's TLS files")
+		"give the service or cron the store's credentials and etcd's TLS files, without asking")
 	flags.BoolVar(&f.dailyCheck, "daily-check", false,
-		"do not ask before a timer is enabled that checks daily, as root, whether a restore would work")
+		"enable a daily check, as root, that a restore would work, without asking")
 	flags.BoolVar(&f.cron, "cron", false, "set up for cron: start no service, and print the lines for a crontab")
 	flags.StringVar(&f.sshUser, "ssh-user", "", "`USER` to log in as on the other members (default yours, then root)")
 	wiring.AddDataDir(flags, &f.dataDir)
