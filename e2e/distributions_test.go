@@ -145,7 +145,7 @@ func TestUndatedFileClaimsNoTime(t *testing.T) {
 	}
 	s.lose()
 	plan := s.typed("requorum restore dcs --plan --target-version "+etcdtest.Latest, command.ExitOK)
-	if !strings.Contains(plan, "Any writes after revision 3 are lost") || strings.Contains(plan, " ago") {
+	if !strings.Contains(plan, "If there were writes after revision 3, they are lost") || strings.Contains(plan, " ago") {
 		t.Errorf("the plan takes the time of the file for that of the data:\n%s", plan)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // A reporter describes what a run has done, and what can follow.
@@ -375,6 +376,9 @@ func (x reporter) describeWatches() []string {
 		return nil
 	}
 	note := "watches were cancelled: restart clients that do not resume them"
+	if p := x.plan.Prepared; p != nil && p.Revision >= x.plan.Source.Revision+catalog.RestoreRaise {
+		note = "the revision was raised by a billion, and " + note
+	}
 	if x.Commands.Hook == nil {
 		note += " (the setting " + application.HookName + " can do that)"
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/onscreen"
 	"github.com/requorum/requorum/internal/upkeep/defrag"
 	"github.com/requorum/requorum/internal/upkeep/mirror"
 	"github.com/requorum/requorum/schedules"
@@ -173,7 +174,8 @@ func (c clusterWork) verify(ctx context.Context, log *slog.Logger, _ string) (da
 			Progress: c.program.Progress(own), Log: log})
 		switch {
 		case err == nil:
-			own.Info("the backup is verified", "scope", string(result.Scope))
+			own.Info("the backup is verified", "scope", string(result.Scope),
+				onscreen.Say("backup %s is verified", snap.ID))
 		case errors.Is(err, backup.ErrGone): // by retention
 			continue
 		}

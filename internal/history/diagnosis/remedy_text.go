@@ -116,7 +116,7 @@ func (r Remedy) describe() string {
 func (r Remedy) describeProposedRestore() string {
 	switch r.Purpose {
 	case ToRebuild:
-		return "rebuilds the cluster from the newest backup or disk"
+		return "rebuilds the cluster from the newest backup, or from a newer data dir"
 	case ToHoldAgents:
 		return "starts etcd with the newest data, and waits for the last primary"
 	case ToMove:

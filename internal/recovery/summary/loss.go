@@ -41,11 +41,11 @@ func (w *Writer) describeLoss(p restore.Plan) {
 func (w *Writer) describeLaterWrites(s restore.Source) {
 	switch {
 	case s.Captured > 0:
-		w.line("  Any writes after revision %d (%s) are lost.", s.Revision, Moment(s.Time, w.Now))
+		w.line("  If there were writes after revision %d (%s), they are lost.", s.Revision, Moment(s.Time, w.Now))
 	case s.Kind == "store" && !s.Past && !s.Time.IsZero():
-		w.line("  Any writes after %s are lost.", Moment(s.Time, w.Now))
+		w.line("  If there were writes after %s, they are lost.", Moment(s.Time, w.Now))
 	default:
-		w.line("  Any writes after revision %d are lost.", s.Revision)
+		w.line("  If there were writes after revision %d, they are lost.", s.Revision)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 // A listLayout decides which columns a table of backups has.
 type listLayout struct {
 	hasClusters bool // there are several
-	isBrief     bool // the sizes can give way to the notes
+	isBrief     bool // sizes and seconds can give way to the notes
 }
 
 // listTable returns the backups as a table for a terminal of 80 columns. A column without information is left out.
@@ -24,6 +24,10 @@ func listTable(rows []listed, layout listLayout, now time.Time) (header []string
 	hasNotes := any(func(r listed) bool { return notes(r) != "" })
 	hasDrills := any(func(r listed) bool { return r.Drill != nil })
 	lacksRoom := layout.isBrief && hasNotes && hasDrills
+	timeFormat := time.RFC3339
+	if lacksRoom {
+		timeFormat = "2006-01-02 15:04Z07:00"
+	}
 
 	columns := []struct {
 		name  string
@@ -32,7 +36,7 @@ func listTable(rows []listed, layout listLayout, now time.Time) (header []string
 	}{
 		{"CLUSTER", layout.hasClusters, func(r listed) string { return r.Cluster }},
 		{"ID", true, func(r listed) string { return r.ID }},
-		{"TIME", true, func(r listed) string { return r.Time.Format(time.RFC3339) }},
+		{"TIME", true, func(r listed) string { return r.Time.Format(timeFormat) }},
 		{"REVISION", true, func(r listed) string {
 			if r.SavedFor != "" { // a copy of single keys has revisions of its own
 				return "-"

@@ -83,8 +83,8 @@ After an interruption, repeat the same command.`,
 	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
 	wiring.AddAt(cmd, &f.At)
-	flags.Lookup("at").Usage = "`REVISION`, moment such as \"2h ago\", or backup ID (default: before the deletion, " +
-		"or newest backup)"
+	flags.Lookup("at").Usage = "`WHEN` the keys had the wanted values: a revision, a moment such as \"2h ago\", " +
+		"or a backup ID"
 	flags.BoolVar(&f.Overwrite, "overwrite", false, "also reset keys that have another value by now")
 	flags.BoolVar(&f.Exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")
 	flags.StringVar(&f.undo, "undo", "", "undo the run that saved its keys under this `ID`")

@@ -252,7 +252,7 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 // describeReadiness returns the parts of a result. A screen gets only the age, if no part needs attention.
 func describeReadiness(a *cli.App, r *readiness.Result) string {
 	if proven := r.ProvenAt(); a.IsBriefScreen() && !proven.IsZero() {
-		return "a restore would work, as checked " + catalog.Age(max(0, cli.Now().Sub(proven))) + " ago"
+		return "the last check whether a restore would work passed " + catalog.Age(max(0, cli.Now().Sub(proven))) + " ago"
 	}
 	return "readiness: " + r.Describe(a.Complete, cli.Now())
 }

@@ -149,7 +149,7 @@ func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) err
 	if err := disk.WriteNew(env.ConfigFile, []byte(d.Text())); err != nil {
 		return err
 	}
-	env.PrintNote("wrote %s", env.ConfigFile)
+	env.PrintNote("wrote %s, in which this cluster is called %q", env.ConfigFile, d.Cluster)
 	return finishInit(ctx, env, d, f)
 }
 
