@@ -102,11 +102,14 @@ func TestBackupBeforeARestoreIsRecorded(t *testing.T) {
 	u.run("backup").Exits(t, command.ExitOK, "no restore is recorded")
 	u.follow(restored, "restore")
 
-	listed := u.run("list").Exits(t, command.ExitOK, "3 backups", "2 lines of history", "raises the revision")
+	store := filepath.Join(u.options.Dir, u.store)
+	listed := s.run("list", "--store", store).Exits(t, command.ExitOK, "2 lines of history", "raises the revision")
 	if old := strings.Count(listed.Stdout, "old history"); old != 1 {
 		t.Errorf("%d backups are called old, want only the first:\n%s", old, listed)
 	}
-	if ranges := u.run("list", "--ranges").Exits(t, command.ExitOK); strings.Count(ranges.Stdout, "exact") != 2 {
+
+	ranges := s.run("list", "--store", store, "--ranges").Exits(t, command.ExitOK)
+	if strings.Count(ranges.Stdout, "exact") != 2 {
 		t.Errorf("want one range before the restore, and one after it:\n%s", ranges)
 	}
 }

@@ -139,7 +139,7 @@ func TestFirstOfferUndoesTheDeletion(t *testing.T) {
 	const found = `40 of 100 keys were deleted below "/jobs/"`
 	s.run("restore", "dcs", "--replace-healthy", "dcs", "--plan").Exits(t, command.ExitOK, found, "restore-keys",
 		"would change nothing", "runs acknowledge dcs deletion@102")
-	r := s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, found, "would change nothing")
+	r := s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, found, "no key would change")
 	s.run(append(offered(t, r)[0], "--yes")...).Exits(t, command.ExitOK)
 	if got := len(s.rows()); got != 101 {
 		t.Fatalf("the cluster has %d keys, want 101", got)

@@ -74,7 +74,8 @@ func TestRestoreKeysIsUndone(t *testing.T) {
 		t.Errorf("JSON has %+v", out)
 	}
 
-	s.run("list", "dcs").Exits(t, command.ExitOK, "saved until", id+" is a safety copy: state of 6 keys before restore-keys",
+	s.run("list", "dcs").Exits(t, command.ExitOK, "saved until",
+		id+" is a safety copy: state of 6 keys before restore-keys",
 		"1 backup and 5 safety copies of dcs")
 	s.run("get", "dcs", "/app/02", "--at", id).Exits(t, command.ExitOK, "the only copy", "ONLY the keys")
 	s.run("verify", "dcs", id, "--deep").Exits(t, command.ExitOK)

@@ -35,10 +35,14 @@ func (o Observation) hasAnswerOf(listed cluster.Member) bool {
 	return slices.ContainsFunc(o.Members, func(m Member) bool { return m.Answered && m.ID == cluster.HexID(listed.ID) })
 }
 
+// describeFailure returns why an endpoint has not answered.
+func (m Member) describeFailure() string { return diagnosis.FailureOf(m.err).What }
+
 // JudgeUnnamed returns the problem of a cluster that serves only at [Observation].Unnamed, so that no backup can be
 // taken.
 func JudgeUnnamed(o Observation) (_ Finding, exists bool) {
-	var configured, serving []string
+	var serving []string
+	var configured []Member
 	for _, m := range o.Members {
 		switch isUnnamed := slices.Contains(o.Unnamed, m.Endpoint); {
 		case isUnnamed && m.Healthy:
@@ -47,16 +51,21 @@ func JudgeUnnamed(o Observation) (_ Finding, exists bool) {
 		case m.Answered || m.Healthy:
 			return Finding{}, false
 		default:
-			configured = append(configured, m.Endpoint)
+			configured = append(configured, m)
 		}
 	}
 	if len(serving) == 0 {
 		return Finding{}, false
 	}
 
+	var failures []string
+	for _, m := range configured {
+		failures = append(failures, fmt.Sprintf("%s (%s)", m.Endpoint, m.describeFailure()))
+	}
+
 	slices.Sort(serving)
 	what := fmt.Sprintf("etcd serves at %s, but no endpoint answers: %s", strings.Join(serving, ", "),
-		strings.Join(configured, ", "))
+		strings.Join(failures, ", "))
 	return NewFinding(problem.Critical, Unasked, what, "give the client URL of every member as the endpoints"), true
 }
 
@@ -70,7 +79,7 @@ func (j *judgement) endpoints() {
 	for _, m := range j.Members {
 		if j.IsWrongEndpoint(m) && !slices.Contains(j.Unnamed, m.Endpoint) {
 			what := fmt.Sprintf("the endpoint %s fails, and all members answer at other ones (%s)", m.Endpoint,
-				diagnosis.FailureOf(m.err).What)
+				m.describeFailure())
 			j.add(problem.Warning, Unasked, m.Endpoint, what, "correct this endpoint, or remove it")
 		}
 	}

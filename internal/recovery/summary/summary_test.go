@@ -181,7 +181,7 @@ func TestRevertedDisksHideNoLoss(t *testing.T) {
 		p, r := plainRestore(0)
 		p.Source.Revision, p.Disks = 50, map[string]restore.RaftLog{"etcd1": {DBRevision: revision}}
 		text := play(t, p, r)
-		if strings.Contains(text, "If there were writes after") != isLost || strings.Contains(text, p.Effect.Summary) == isLost {
+		if strings.Contains(text, "they are lost") != isLost || strings.Contains(text, p.Effect.Summary) == isLost {
 			t.Errorf("with a disk at revision %d:\n%s", revision, text)
 		}
 	}
