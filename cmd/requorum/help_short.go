@@ -36,8 +36,9 @@ Without a configuration, give --store DIR or --store s3://BUCKET:
   requorum restore --store DIR --data-dir /var/lib/etcd
   requorum restore-keys default KEY --store DIR --endpoints HOST:2379
 
-CLUSTER is its name in the configuration, or else "default". If there is only
-one, you can leave it out, except for restore, rollback and restore-keys.
+CLUSTER is the name of your cluster. Unless you choose one, it is "etcd" after
+init, and "default" without a configuration. The commands restore, rollback and
+restore-keys always need it.
 Add --plan to change nothing, -v for every step, or -o json for scripts.
 
 More:

@@ -86,7 +86,7 @@ func rangeTable(ranges catalog.Ranges, isBrief bool) (header []string, table [][
 	switch {
 	case !isBrief || hasClusters:
 	case hasLines:
-		first, format = 1, "Jan 2 15:04:05Z"
+		first, format = 1, shortTime
 	default:
 		first = 2
 	}
@@ -131,10 +131,10 @@ func noteRanges(ctx context.Context, a *cli.App, repo *repository.Repository, sn
 	}
 }
 
-// describeTimes returns the times of a range in parentheses, or "" if it has no duration.
+// describeTimes returns a line with the times of a range, or "" if it has no duration.
 func describeTimes(r catalog.Range, now time.Time) string {
 	if r.From.IsZero() || !r.From.Before(r.Until) {
 		return ""
 	}
-	return fmt.Sprintf(" (%s to %s)", summary.Moment(r.From, now), summary.Moment(r.Until, now))
+	return fmt.Sprintf("\n    (by time: from %s to %s)", summary.Moment(r.From, now), summary.Moment(r.Until, now))
 }

@@ -10,10 +10,13 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
+// shortTime is the format of a time where a table lacks room.
+const shortTime = "Jan 2 15:04:05Z07:00"
+
 // A listLayout decides which columns a table of backups has.
 type listLayout struct {
 	hasClusters bool // there are several
-	isBrief     bool // sizes and seconds can give way to the notes
+	isBrief     bool // the sizes and the year can give way to the notes
 }
 
 // listTable returns the backups as a table for a terminal of 80 columns. A column without information is left out.
@@ -25,8 +28,8 @@ func listTable(rows []listed, layout listLayout, now time.Time) (header []string
 	hasDrills := any(func(r listed) bool { return r.Drill != nil })
 	lacksRoom := layout.isBrief && hasNotes && hasDrills
 	timeFormat := time.RFC3339
-	if lacksRoom {
-		timeFormat = "2006-01-02 15:04Z07:00"
+	if lacksRoom && rows[0].Time.Year() == now.Year() { // the first row is the oldest
+		timeFormat = shortTime
 	}
 
 	columns := []struct {
