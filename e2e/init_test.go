@@ -148,5 +148,5 @@ func TestInitQuestions(t *testing.T) {
 			t.Errorf("the configuration lacks %q:\n%s", want, written)
 		}
 	}
-	s.run("-c", "new.yaml", "list", "dcs").Exits(t, command.ExitOK, "1 backup of dcs in main, not encrypted")
+	s.run("-c", "new.yaml", "list", "dcs").Exits(t, command.ExitOK, "1 backup of dcs in store main, not encrypted")
 }

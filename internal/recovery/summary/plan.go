@@ -111,7 +111,7 @@ func (w *Writer) describeSource(p restore.Plan) string {
 func (w *Writer) describeCluster(p restore.Plan) {
 	members, disks := join(memberNames(p)), slices.Sorted(maps.Keys(p.Disks))
 	if len(p.Members) == 1 && p.Elsewhere == "" {
-		members = "member " + members
+		members = fmt.Sprintf("member %q", members)
 	}
 
 	switch {
@@ -124,9 +124,9 @@ func (w *Writer) describeCluster(p restore.Plan) {
 	case p.Elsewhere != "":
 		w.line("  Its members are %s.", members)
 	case len(disks) == 0:
-		w.line("  etcd does not work on %s, and no data was found on disk.", members)
+		w.line("  etcd serves no clients on %s, and no data was found on disk.", members)
 	default:
-		w.line("  etcd does not work on %s. The old data on %s is kept.", members, join(disks))
+		w.line("  etcd serves no clients on %s. The old data on %s is kept.", members, join(disks))
 	}
 }
 

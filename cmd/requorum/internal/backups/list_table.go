@@ -152,7 +152,11 @@ func commonFacts(rows []listed) string {
 	if saved > 0 {
 		text += " and " + catalog.Count(saved, "safety copy")
 	}
-	text += " of " + strings.Join(clusters, ", ") + " in " + strings.Join(stores, ",")
+	place := " in store "
+	if len(stores) > 1 {
+		place = " in the stores "
+	}
+	text += " of " + strings.Join(clusters, ", ") + place + strings.Join(stores, ",")
 	switch {
 	case encrypted && !plain:
 		return text + ", encrypted"

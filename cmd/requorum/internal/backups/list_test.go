@@ -32,7 +32,7 @@ func TestListFits(t *testing.T) {
 			}
 		}
 	}
-	if got, want := commonFacts([]listed{row, row}), "2 backups of payments in main,offsite, encrypted"; got != want {
+	if got, want := commonFacts([]listed{row, row}), "2 backups of payments in the stores main,offsite, encrypted"; got != want {
 		t.Errorf("in common: %q, want %q", got, want)
 	}
 }
