@@ -21,7 +21,7 @@ func explainNotes(a *cli.App, rows []listed) {
 	if slices.ContainsFunc(rows, func(r listed) bool { return old[r.Line] }) {
 		a.PrintNote(`"old history": from before the last restore or rebuild, and still restorable`)
 		if slices.ContainsFunc(rows, func(r listed) bool { return r.Current && r.Revision >= catalog.RestoreRaise }) {
-			a.PrintNote("  a restore raises the revision by a billion, so that clients notice it")
+			a.PrintNote("the revisions jump, because a restore raises the revision by a billion")
 		}
 	}
 

@@ -122,7 +122,7 @@ func noteRanges(ctx context.Context, a *cli.App, repo *repository.Repository, sn
 	exact := slices.DeleteFunc(slices.Clone(ranges), isInexact)
 	shown := exact[max(0, len(exact)-summaryRanges):]
 
-	a.PrintNote("the store also has the history of etcd, so you can restore:")
+	a.PrintNote("from what is stored, you can also restore:")
 	for _, r := range shown {
 		a.PrintNote("  every revision from %d to %d%s", r.First, r.Last, describeTimes(r, cli.Now()))
 	}
