@@ -32,7 +32,9 @@ func TestListFits(t *testing.T) {
 			}
 		}
 	}
-	if got, want := commonFacts([]listed{row, row}), "2 backups of payments in the stores main,offsite, encrypted"; got != want {
+
+	const want = "2 backups of payments in the stores main,offsite, encrypted"
+	if got := commonFacts([]listed{row, row}); got != want {
 		t.Errorf("in common: %q, want %q", got, want)
 	}
 }
