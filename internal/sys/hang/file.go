@@ -3,6 +3,7 @@ package hang
 import (
 	"context"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,11 +18,12 @@ type File struct {
 	dir    *Dir
 	file   *os.File
 	gaveUp atomic.Pointer[error] // why a call was not waited for; it may still use the file
+	inUse  sync.RWMutex          // each call holds it for reading
 }
 
 // Open is [Ask] for a call that opens a file. The caller must close the file.
 func (d *Dir) Open(ctx context.Context, open func() (*os.File, error)) (*File, error) {
-	file, err := run(ctx, d, finishWithin, open, release)
+	file, err := run(ctx, d, finishWithin, open, func(late *os.File) { (&File{file: late}).release() })
 	if err != nil {
 		return nil, err
 	}
@@ -35,6 +37,9 @@ func Use[T any](ctx context.Context, f *File, call func(*os.File) (T, error)) (T
 		err    error
 	}
 	ask := func() (answer, error) {
+		f.inUse.RLock()
+		defer f.inUse.RUnlock()
+
 		result, err := call(f.file)
 		return answer{result, err}, nil
 	}
@@ -66,16 +71,24 @@ func (f *File) Unlimited() *os.File { return f.file }
 func (f *File) Close(ctx context.Context) error {
 	err := f.Do(ctx, (*os.File).Close)
 	if f.gaveUp.Load() != nil {
-		go release(f.file)
+		go f.release()
 	}
 	return err
 }
 
-// release closes a file even if a call on it hangs. Go would keep the descriptor until that call returns. Each child
-// process would inherit it, and hang in exec when it closes the file.
-func release(file *os.File) {
-	defer file.Close()
+// release frees the file at once, but closes it only after its calls have returned, because Close takes the buffer
+// from a running ReadDir.
+func (f *File) release() {
+	detach(f.file)
 
+	f.inUse.Lock()
+	defer f.inUse.Unlock()
+	_ = f.file.Close() // an error means that the file is closed already
+}
+
+// detach makes the descriptor of a file refer to /dev/null, even if a call on it hangs. Otherwise each child process
+// would inherit it, and hang in exec when it closes the file.
+func detach(file *os.File) {
 	null, err := os.Open(os.DevNull)
 	if err != nil {
 		return

@@ -173,7 +173,7 @@ func TestReleaseClosesBusyFile(t *testing.T) {
 	var info unix.Stat_t
 	var statErr error
 	err = raw.Control(func(fd uintptr) { // it keeps the descriptor in use, as a blocked call does
-		release(file)
+		(&File{file: file}).release()
 		statErr = unix.Fstat(int(fd), &info)
 	})
 	if err != nil || statErr != nil || info.Mode&unix.S_IFMT == unix.S_IFDIR {
