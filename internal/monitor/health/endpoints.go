@@ -41,8 +41,7 @@ func (m Member) describeFailure() string { return diagnosis.FailureOf(m.err).Wha
 // JudgeUnnamed returns the problem of a cluster that serves only at [Observation].Unnamed, so that no backup can be
 // taken.
 func JudgeUnnamed(o Observation) (_ Finding, exists bool) {
-	var serving []string
-	var configured []Member
+	var serving, failures []string
 	for _, m := range o.Members {
 		switch isUnnamed := slices.Contains(o.Unnamed, m.Endpoint); {
 		case isUnnamed && m.Healthy:
@@ -51,16 +50,11 @@ func JudgeUnnamed(o Observation) (_ Finding, exists bool) {
 		case m.Answered || m.Healthy:
 			return Finding{}, false
 		default:
-			configured = append(configured, m)
+			failures = append(failures, fmt.Sprintf("%s (%s)", m.Endpoint, m.describeFailure()))
 		}
 	}
 	if len(serving) == 0 {
 		return Finding{}, false
-	}
-
-	var failures []string
-	for _, m := range configured {
-		failures = append(failures, fmt.Sprintf("%s (%s)", m.Endpoint, m.describeFailure()))
 	}
 
 	slices.Sort(serving)

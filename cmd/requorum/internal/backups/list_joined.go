@@ -42,8 +42,9 @@ func (e earlyLines) joinBackups(rows []listed) {
 // joinRanges leaves out each range of an early line that the line of its restore has, too.
 func (e earlyLines) joinRanges(ranges catalog.Ranges) catalog.Ranges {
 	return slices.DeleteFunc(slices.Clone(ranges), func(early catalog.Range) bool {
-		return slices.ContainsFunc(ranges, func(r catalog.Range) bool {
-			return r.Line == e[early.Line] && r.State == early.State && r.First <= early.First && early.Last <= r.Last
+		line, isEarly := e[early.Line]
+		return isEarly && slices.ContainsFunc(ranges, func(r catalog.Range) bool {
+			return r.Line == line && r.State == early.State && r.First <= early.First && early.Last <= r.Last
 		})
 	})
 }

@@ -33,7 +33,9 @@ func listRanges(ctx context.Context, a *cli.App, targets []*wiring.Target) error
 		}
 		ranges, err := repo.AllRanges(ctx)
 		rows, unread = append(rows, ranges...), errors.Join(unread, err)
-		early.add(ctx, repo)
+		if !a.JSON() {
+			early.add(ctx, repo)
+		}
 		queue := repo.Changes().Queue
 		for _, span := range queue.Spans(ctx) {
 			a.PrintNote("the changes of %s wait for a store in %s; only this machine reads them there", span, queue)
