@@ -74,7 +74,7 @@ func (c comparison) gatherFacts(ctx context.Context, plan *Plan, db *state.Datab
 	found.LaterHistory, found.Uncompared = c.history.laterHistory(c.src.Source), c.describeUncompared(compared)
 	found.Doubts = append(c.findStoredDoubts(ctx, known), known.doubt, c.describeSplit(known.forked), c.describeKept())
 	if c.isHostless {
-		found.Doubts = append(found.Doubts, "old data dirs may have newer writes, so keep any that you still have")
+		found.Doubts = append(found.Doubts, "if you still have an old data dir, keep it, because it may have newer writes")
 	}
 	found.Unread = len(c.o.unreadable)
 	return found

@@ -12,7 +12,6 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history/lineage"
-	"github.com/requorum/requorum/internal/k8s/application"
 	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/text/advice"
@@ -370,17 +369,15 @@ func (x reporter) findLatest(secondsOf func(agents.Verdict) *float64) (after tim
 	return after, len(withTime) > 0
 }
 
-// describeWatches returns the note about watches, if the run has opened a cluster for clients.
+// describeWatches returns what watchers will notice, if the run has opened a cluster for clients.
 func (x reporter) describeWatches() []string {
 	if x.healthyAt.IsZero() || !x.servesClients(x.plan) {
 		return nil
 	}
-	note := "watches were cancelled: restart clients that do not resume them"
+
+	notes := []string{"all watches were cancelled; restart any client that cannot resume its watches"}
 	if p := x.plan.Prepared; p != nil && p.Revision >= x.plan.Source.Revision+catalog.RestoreRaise {
-		note = "the revision was raised by a billion, and " + note
+		notes = append(notes, "the revision was raised by about a billion, so that clients never see it go backwards")
 	}
-	if x.Commands.Hook == nil {
-		note += " (the setting " + application.HookName + " can do that)"
-	}
-	return []string{note}
+	return notes
 }

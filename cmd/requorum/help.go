@@ -23,7 +23,7 @@ const exitHelp = `Exit codes:
   0 ok                        12 cannot decrypt
   1 error                     13 verification failed
   2 usage or configuration    14 refused for safety; the message names the flag
-  3 partly done               15 etcd is healthy but the agents are not
+  3 partly done               15 etcd is healthy but its clients are not
   10 nothing to restore from  130 SIGINT, 143 SIGTERM
   11 another run has the lock
 "requorum check" has its own: 0 ok, 1 warning, 2 critical, 3 unknown.
@@ -40,7 +40,7 @@ func formatHelp(a *cli.App, root *cobra.Command) {
 	template, show := root.UsageTemplate()+"{{if not .HasParent}}\n"+exitHelp+"{{end}}", root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		out := cmd.OutOrStdout()
-		width := min(a.Width(out), safetext.Width) // longer paragraphs are hard to read
+		width := min(a.HelpWidth(out), safetext.Width) // longer paragraphs are hard to read
 
 		lines := strings.Split(softBreak.ReplaceAllString(cmd.Long, "$1 $2"), "\n")
 		for i, line := range lines {
@@ -49,10 +49,7 @@ func formatHelp(a *cli.App, root *cobra.Command) {
 		cmd.Long = strings.Join(lines, "\n")
 
 		usage := strings.ReplaceAll(template, ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", width))
-		if cmd.Name() == "restore" && cmd.Parent() == root {
-			usage = localFlags.ReplaceAllLiteralString(usage, describeGroups(cmd.LocalFlags(), restoreFlagGroups, width))
-		}
-		cmd.SetUsageTemplate(usage)
+		cmd.SetUsageTemplate(localFlags.ReplaceAllLiteralString(usage, describeFlags(cmd, width)))
 
 		// cobra does not wrap its lists of commands.
 		var help strings.Builder

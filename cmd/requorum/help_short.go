@@ -37,7 +37,7 @@ Without a configuration, give --store DIR or --store s3://BUCKET:
   requorum restore-keys default KEY --store DIR --endpoints HOST:2379
 
 CLUSTER is the name under which requorum keeps the backups; list shows it.
-The commands restore, rollback and restore-keys always need it.
+Without a configuration, that name is "default" unless you give another.
 Add --plan to change nothing, -v for every step, or -o json for scripts.
 
 More:

@@ -95,7 +95,7 @@ func Run(ctx context.Context, o Options) error {
 	}
 	defer stopHTTP()
 	o.Log.Info("serving", "clusters", len(clusters), "version", o.Version, "configuration", cfg.File,
-		onscreen.Say("the service runs; Ctrl-C stops it"))
+		onscreen.Say("the service is running; Ctrl-C stops it"))
 
 	notifications, stopNotifications := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopNotifications()

@@ -40,10 +40,10 @@ type Search struct {
 	Configured *config.Config // whose SSH settings are used, or nil
 }
 
-// errNoServer means that this machine shows no etcd.
-const errNoServer = ChoiceError("no etcd runs on this machine: run this on one of its members, as root or as etcd's " +
+// ErrNoServer means that this machine shows no etcd. Its text is the advice for init.
+const ErrNoServer = ChoiceError("no etcd runs on this machine: run this on one of its members, as root or as etcd's " +
 	"user\n  If etcd is stopped, and no unit or manifest starts it, give --data-dir." +
-	"\n  If it runs on another machine, init also takes --endpoints.")
+	"\n  If it runs on another machine, give --endpoints.")
 
 // IsDead reports whether the cluster was found by its data, because it does not serve on this machine.
 func (d Draft) IsDead() bool { return d.found.isDead }
@@ -141,7 +141,7 @@ func chooseServer(servers []local.Server, dataDir string) (local.Server, error) 
 	case len(servers) > 1:
 		return local.Server{}, askForDataDir(servers)
 	case len(servers) == 0 || servers[0].Flags.DataDir == "":
-		return local.Server{}, errNoServer
+		return local.Server{}, ErrNoServer
 	}
 	return servers[0], nil
 }

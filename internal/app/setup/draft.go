@@ -39,6 +39,14 @@ func (c *Cluster) Draft(f config.Flags, host string) Draft {
 	return Draft{Flags: f, Host: host, found: c}
 }
 
+// DescribeNames returns the names that a person may not have chosen, and will see in later messages.
+func (d Draft) DescribeNames() string {
+	if len(d.Stores) == 1 {
+		return fmt.Sprintf("this cluster %q and its store %q", d.Cluster, storeName(0))
+	}
+	return fmt.Sprintf("this cluster %q", d.Cluster)
+}
+
 // Complete reports whether the configuration has all that a restore needs to know about the members.
 func (d Draft) Complete() bool { return d.found.complete() }
 
@@ -262,7 +270,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s    service: %s", comment,
 				inlineMap("systemd", s.Systemd, "static_pod", s.StaticPod, "docker", s.Docker))
 		default:
-			line("    %s    service: # it was started by hand: these commands repeat that", comment)
+			line("    %s    service: # etcd was started by hand; a restore starts and stops it like this", comment)
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))

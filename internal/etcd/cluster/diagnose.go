@@ -98,11 +98,12 @@ func (e *endpoint) diagnosePlain(ctx context.Context, conn net.Conn) *diagnosis 
 	if errors.Is(err, errHTTP1) {
 		return diagnosePeerPort()
 	}
-	return &diagnosis{
-		what:   fmt.Sprintf("the server closed the connection: %v", err),
-		advice: "check whether etcd runs, and has this client URL",
-		err:    err,
+
+	what := "the server closed the connection"
+	if !isClosedByServer(err) {
+		what += ": " + err.Error()
 	}
+	return &diagnosis{what: what, advice: "check whether etcd runs, and has this client URL", err: err}
 }
 
 // diagnosePeerPort returns the diagnosis for a server that speaks HTTP, but no gRPC.

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"fmt"
 	"cmp"
 	"slices"
 
@@ -190,7 +191,7 @@ func (c *cluster) judgeData(v voter) (kind Kind, what string) {
 	if v.standing == lost {
 		what = v.Name + " has lost its data"
 		if len(c.Members) == 1 { // its name is often "default", like that of a cluster
-			what = "member " + what
+			what = fmt.Sprintf("member %q has lost its data", v.Name)
 		}
 		return DataLost, what
 	}

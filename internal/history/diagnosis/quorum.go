@@ -348,11 +348,16 @@ func (c *cluster) describeLoss() Cause {
 		without := c.votersWith(func(v voter) bool { return !v.isWitness() })
 		restore = restore.losing("any unsaved writes that only " + list(without) + " had")
 	}
+
+	outage := "the quorum is lost: "
+	if c.size == 1 {
+		outage = "etcd is down: "
+	}
 	switch what := strings.Join(found, "; "); {
 	case whole < lineage.Majority(c.size) || !c.mayRunAsItIs():
-		return Cause{Kind: QuorumLost, What: "the quorum is lost: " + what, Remedy: &restore}
+		return Cause{Kind: QuorumLost, What: outage + what, Remedy: &restore}
 	case dying > 0:
-		return Cause{Kind: StartFails, What: "the quorum is lost: " + what,
+		return Cause{Kind: StartFails, What: outage + what,
 			Remedy:    new(restore.onlyIf("their data is the cause")),
 			Otherwise: c.byHand("see the logs of etcd, and remove the cause")}
 	default:

@@ -60,6 +60,18 @@ func (s State) headline() string {
 	return s.Text()
 }
 
+// explainProof returns the end of the line of a proven part. The clients have their own lines.
+func (p Part) explainProof() string {
+	switch {
+	case p.State != Proven, p.Subject == Clients:
+		return ""
+	case p.Subject == Data:
+		return ": the newest backup can be opened"
+	default:
+		return ": they answer, and are set up for a restore"
+	}
+}
+
 // Write writes the parts for a person. call completes the commands in the advice, and shorten leaves out
 // the failures that were printed before.
 func (r *Result) Write(w io.Writer, call advice.Call, shorten func(failure.Note) string) {
@@ -70,7 +82,7 @@ func (r *Result) Write(w io.Writer, call advice.Call, shorten func(failure.Note)
 			continue
 		}
 
-		safetext.Linef(w, "  %-9s %s", p.Subject, p.State.headline())
+		safetext.Linef(w, "  %-9s %s%s", p.Subject, p.State.headline(), p.explainProof())
 		for _, f := range p.Shown() {
 			if f.State == NotTried && f.String() == last {
 				continue

@@ -41,14 +41,19 @@ func (t Target) addFreeSpace(ctx context.Context, c *Result) {
 	if len(unseen) == 0 {
 		return
 	}
-	next := "that needs a configuration file with members"
+	next := "only a configuration file can name the data dirs"
 	if t.Distribution != "" {
 		next = string(t.Distribution) + " manages the machines"
 	} else if t.Restorer != nil {
 		plan := advice.Of(advice.Run("repair", t.Name).With(advice.Switch("--plan"))).Through(t.Command)
 		next = plan.Choices[0].Command.String() + " reads it"
 	}
-	c.addUnseen("the free disk space of "+strings.Join(unseen, ", "), " ("+next+")")
+
+	where := strings.Join(unseen, ", ")
+	if len(c.Facts.Members) == 1 { // its name is often "default", like that of a cluster
+		where = "etcd's machine"
+	}
+	c.addUnseen("the free disk space of "+where, " ("+next+")")
 }
 
 // readFreeSpace returns this machine with the fullest of some directories. Free is nil if none can be read.

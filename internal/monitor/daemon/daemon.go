@@ -12,7 +12,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -181,14 +180,14 @@ func (s *Service) reportAlert(a Alert) {
 
 	fields := []slog.Attr{slog.String("cluster", a.Cluster), slog.String("problem", a.Name),
 		slog.String("severity", string(a.Severity)), slog.String("what", a.What)}
-	name := strings.ReplaceAll(a.Name, "_", " ")
 	switch isOpen := level == slog.LevelWarn; {
 	case isOpen && a.First != "":
-		fields = append(fields, slog.String("first", a.First), onscreen.Say("%s: %s. First: %s", name, a.What, a.First))
+		fields = append(fields, slog.String("first", a.First),
+			onscreen.Say("%s. First: %s (alert %s)", a.What, a.First, a.Name))
 	case isOpen:
-		fields = append(fields, onscreen.Say("%s: %s", name, a.What))
+		fields = append(fields, onscreen.Say("%s (alert %s)", a.What, a.Name))
 	default:
-		fields = append(fields, onscreen.Say("this %s: %s", text, name))
+		fields = append(fields, onscreen.Say("alert %s: the %s", a.Name, text))
 	}
 	s.o.Log.LogAttrs(context.Background(), level, text, fields...)
 }
@@ -231,7 +230,8 @@ func (s *Service) waitForRuns() {
 		close(s.idle)
 	}
 	s.mu.Unlock()
-	s.o.Log.Info("stopping", "grace", limit, onscreen.Say("stopping; work that has begun gets %s to end", limit))
+	s.o.Log.Info("stopping", "grace", limit,
+		onscreen.Say("stopping; waiting up to %s for running work", catalog.Age(limit)))
 	grace := time.NewTimer(limit)
 	defer grace.Stop()
 	select {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/text/onscreen"
 	"github.com/requorum/requorum/schedules"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -74,7 +75,7 @@ func (u *unit) job(
 				}
 			}
 		},
-		Planned: func(at time.Time) { u.duringTerm(term, func() { u.update(func(s *State) { s.Next[kind] = at }) }) },
+		Planned: func(at time.Time) { u.duringTerm(term, func() { u.notePlanned(kind, at) }) },
 	}
 	if kind == Verify || kind == Drill {
 		sj.Early = func(since time.Time) bool { return u.waitsForBackup(c, since) }
@@ -89,6 +90,16 @@ func (u *unit) job(
 		sj.Stagger = u.s.o.Elector.Stagger(sj.Key, min(orphanDelay, job.Schedule.Next(next).Sub(next)/3))
 	}
 	return sj
+}
+
+// notePlanned records when a kind of run is due, and logs that for a backup that is a minute or more ahead.
+func (u *unit) notePlanned(kind Kind, at time.Time) {
+	u.update(func(s *State) { s.Next[kind] = at })
+
+	if wait := at.Sub(u.s.o.Now()); kind == Snapshot && wait >= time.Minute {
+		u.s.o.Log.Info("the next backup is planned", "cluster", u.name, "due", at,
+			onscreen.Say("the next backup is in %s", catalog.Age(wait)))
+	}
 }
 
 // waitsForBackup reports whether a verification or drill that has been due since the given time must wait: there is no

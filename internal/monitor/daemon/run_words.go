@@ -14,7 +14,7 @@ var runNouns = map[Kind]string{
 	Snapshot: "the backup",
 	Expire:   "the deletion of old backups",
 	Copy:     "the copying between stores",
-	Verify:   "the verification",
+	Verify:   "the verification of backups",
 	Drill:    "the drill",
 	Defrag:   "the defragmentation",
 }
@@ -23,23 +23,29 @@ var runNouns = map[Kind]string{
 func (k Kind) isHousekeeping() bool { return k == Expire || k == Copy }
 
 func sayStart(kind Kind) slog.Attr {
-	if kind.isHousekeeping() {
+	switch {
+	case kind.isHousekeeping():
 		return onscreen.Hide()
+	case kind == Drill:
+		return onscreen.Say("starting a drill, which rehearses a restore in a temporary cluster")
+	default:
+		return onscreen.Say("starting %s", runNouns[kind])
 	}
-	return onscreen.Say("%s starts", runNouns[kind])
 }
 
 func sayEnd(kind Kind, r Result, took time.Duration) slog.Attr {
 	switch noun := runNouns[kind]; {
 	case r.Outcome == Skipped:
 		return onscreen.Say("%s is left out: %v", noun, r.Err)
+	case r.Outcome == Failed:
+		return onscreen.Say("%s has failed: %v", noun, r.Err)
 	case r.Outcome != OK:
 		return onscreen.Say("%s has ended with an error: %v", noun, r.Err)
-	case kind.isHousekeeping():
+	case kind.isHousekeeping(), kind == Drill: // a drill logs its result itself
 		return onscreen.Hide()
 	case kind == Snapshot && r.Backup != "":
-		return onscreen.Say("backup %s is stored, in %s", r.Backup, took)
+		return onscreen.Say("stored backup %s (%s)", r.Backup, took)
 	default:
-		return onscreen.Say("%s is done, in %s", noun, took)
+		return onscreen.Say("%s is done (%s)", noun, took)
 	}
 }

@@ -51,7 +51,7 @@ func save(ctx context.Context, f *state.Finder, client *cluster.Client, to safet
 	for _, warning := range result.Warnings {
 		f.Say("warning: %s", warning)
 	}
-	f.Say("saved a safety copy for the undo: %s (%s, in store %s)", result.ID, keys, result.Stores[0])
+	f.Say("saved the safety copy %s, so that you can undo this", result.ID)
 	return result.ID, nil
 }
 

@@ -18,7 +18,7 @@ func (w *Writer) Plan(p restore.Plan) {
 	w.plan = p
 	switch {
 	case w.isLastCall():
-		w.line("Verify the restore of %s from %s", p.Cluster, w.describeSource(p))
+		w.line("Verifying the restore of %s from %s", safetext.Cluster(p.Cluster), w.describeSource(p))
 		return
 	case p.Replace != nil && p.Abandoned:
 		w.line("Abandon the replacement of member %s of %s", p.Replace.Member, p.Cluster)
@@ -44,7 +44,7 @@ func (w *Writer) Plan(p restore.Plan) {
 		if p.Kind == restore.PlanRollback {
 			w.line("Roll %s back to %s", p.Cluster, w.describeSource(p))
 		} else {
-			w.line("Restore %s from %s", p.Cluster, w.describeSource(p))
+			w.line("Restore %s from %s", safetext.Cluster(p.Cluster), w.describeSource(p))
 		}
 		w.describeCluster(p)
 		w.describeLoss(p)
@@ -88,7 +88,7 @@ func (w *Writer) describeSource(p restore.Plan) string {
 	case s.Past:
 		what = fmt.Sprintf("revision %d in %s", s.Revision, what)
 	case s.Captured > 0:
-		what, facts = what+" and its changes up to "+Moment(s.Time, w.Now), []string{Ago(s.Time, w.Now)}
+		what, facts = what+" and the writes saved up to "+Moment(s.Time, w.Now), []string{Ago(s.Time, w.Now)}
 		if p.Request.At != "" {
 			facts = append(facts, fmt.Sprint("revision ", s.Revision))
 		}
@@ -124,9 +124,9 @@ func (w *Writer) describeCluster(p restore.Plan) {
 	case p.Elsewhere != "":
 		w.line("  Its members are %s.", members)
 	case len(disks) == 0:
-		w.line("  etcd serves no clients on %s, and no data was found on disk.", members)
+		w.line("  etcd is unavailable, and no data was found on %s.", members)
 	default:
-		w.line("  etcd serves no clients on %s. The old data on %s is kept.", members, join(disks))
+		w.line("  etcd is unavailable on %s. The old data on %s is kept.", members, join(disks))
 	}
 }
 
@@ -136,7 +136,8 @@ func (w *Writer) describeNewMembers(p restore.Plan) {
 	for _, m := range p.Members {
 		members = append(members, m.Name+"="+m.PeerURL)
 	}
-	w.line("  Members, for etcd %s: %s", p.TargetVersion, join(members))
+	w.line("  The restored cluster will run etcd %s, with %s: %s", p.TargetVersion,
+		catalog.Count(len(members), "member"), join(members))
 }
 
 // describeAgents writes the leased keys that are removed, the primaries, and the warnings of all agents.

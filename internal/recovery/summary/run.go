@@ -31,7 +31,7 @@ func (w *Writer) Done(stage, detail string) {
 	}
 	members := catalog.Count(len(memberNames(w.plan)), "member")
 	texts := map[restore.StepKind]string{
-		restore.StepExchange: "new data on " + members,
+		restore.StepExchange: "data restored on " + members,
 		restore.StepRevert:   "old data on " + members,
 		restore.StepProve:    "etcd is healthy",
 	}
@@ -75,7 +75,10 @@ func (w *Writer) Findings(r restore.Report) {
 	if slices.ContainsFunc(r.Proof, func(c restore.Check) bool {
 		return c.Name == "content" && c.Status == restore.CheckOK
 	}) {
-		w.line("  ok  the hash of the data is right")
+		w.line("  ok  the restored data is verified")
+	}
+	if r.Backup != "" {
+		w.line("  ok  took a new backup, %s", r.Backup)
 	}
 	w.checks(r.Proof)
 	w.verdicts(r.Agents)
@@ -100,6 +103,9 @@ func (w *Writer) Report(r restore.Report, cluster string) {
 	}
 	w.line("")
 	took := fmt.Sprintf("in %.0f s", max(1, r.RTOSeconds))
+	if w.isLastCall() { // the time includes the person's work between the calls
+		took = fmt.Sprintf("%.0f s after the restore began", max(1, r.RTOSeconds))
+	}
 	if hasRemarks(r) {
 		took += ", but see the remarks above"
 	}
@@ -113,7 +119,7 @@ func (w *Writer) Report(r restore.Report, cluster string) {
 	case r.Kind == restore.PlanRollback:
 		w.line("%s is rolled back, %s. To undo it: %s %s", cluster, took, w.Undo, r.Run)
 	case !w.canUndo(r):
-		w.line("%s is restored, %s.", cluster, took)
+		w.line("%s is restored, %s.", safetext.Cluster(cluster), took)
 	default:
 		w.line("%s is restored, %s. To undo it: %s", cluster, took, w.Undo)
 	}

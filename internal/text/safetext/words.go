@@ -54,6 +54,14 @@ var stepTitles = map[string]string{
 // Step returns what the step of a drill with this stored name does, in a few words. An unknown name is returned as is.
 func Step(name string) string { return cmp.Or(stepTitles[name], name) }
 
+// Cluster returns the name of a cluster for a sentence. Only the name that nobody has chosen needs an explanation.
+func Cluster(name string) string {
+	if name == "default" {
+		return `cluster "default"`
+	}
+	return name
+}
+
 // Unproven describes a check that has not passed. The name of a check states what should be true, so the name alone
 // would read as a fact.
 func Unproven(name, detail string) string {

@@ -151,8 +151,7 @@ func (c *capture) runSessions(ctx context.Context) {
 		c.mu.Lock()
 		isNews := c.watchErr == nil || errors.Is(c.watchErr, errNotBegun) || errors.Is(err, errBroken)
 		if ctx.Err() == nil && isNews {
-			c.Log.Warn("the capture of changes is interrupted", "error", err,
-				onscreen.Say("the capture of changes is paused: %v", err))
+			c.Log.Warn("the capture of changes is interrupted", "error", err, sayInterrupted(err))
 		}
 		if c.watchErr = err; errors.Is(err, errBroken) {
 			c.stream, c.unanswered = nil, nil
@@ -164,8 +163,22 @@ func (c *capture) runSessions(ctx context.Context) {
 	}
 }
 
+// sayInterrupted returns the words for a session that has ended with err.
+func sayInterrupted(err error) slog.Attr {
+	if errors.Is(err, errNewID) {
+		return onscreen.Say("etcd has a new cluster ID, which is normal after a restore")
+	}
+	if e, ok := errors.AsType[*cluster.Error](err); ok {
+		return onscreen.Say("cannot save changes from etcd at %s: %s", e.Endpoint, e.What)
+	}
+	return onscreen.Say("cannot save changes: %v", err)
+}
+
 // errBroken means that the stream cannot be continued, so that a new one begins with a backup.
 var errBroken = errors.New("capture begins again with a backup")
+
+// errNewID means that another cluster answers than before, as after a restore. The id follows it.
+var errNewID = errors.New("the cluster has the new id")
 
 // runSession returns why the session has ended.
 func (c *capture) runSession(ctx context.Context, attempt int) (err error) {

@@ -130,7 +130,7 @@ func (s *session) findStart(ctx context.Context) (err error) {
 	}
 	switch {
 	case s.own.ClusterID != id:
-		return fmt.Errorf("the cluster has the new id %s: %w", id, errBroken)
+		return fmt.Errorf("%w %s: %w", errNewID, id, errBroken)
 	case s.backlog < s.last:
 		return fmt.Errorf("%w: it is at %d, after %d", errWentBack, s.backlog, s.last)
 	case s.backlog-s.last > maxBehind:
@@ -182,7 +182,7 @@ func (s *session) accept() {
 		s.note.begin(s.own, s.secret, s.last, s.tag)
 	}
 	s.Log.Info("changes are captured", "member", s.member.Label(), "after", s.last, "stream", s.own.Name,
-		onscreen.Say("changes are captured: writes between backups are saved, too"))
+		onscreen.Say("saving every change between backups"))
 	s.noteWatching(s.own)
 	s.Tried()
 }

@@ -31,7 +31,7 @@ func NewBackupCommand(env *wiring.Env) *cobra.Command {
 encrypted. The backup is listed only after the store has confirmed that it is complete.
 
 --from-file stores a snapshot that another program has just taken, such as talosctl. The backup has the time of the
-snapshot. It is refused if it is of another cluster, or not newer than the newest backup.`,
+snapshot. The snapshot must come from this cluster, and be newer than the last backup.`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch isFile := cmd.Flags().Changed("from-file"); {
@@ -51,9 +51,9 @@ snapshot. It is refused if it is of another cluster, or not newer than the newes
 	flags := cmd.Flags()
 	flags.StringVar(&f.File, "from-file", "", "store the snapshot in `FILE` instead of taking one")
 	flags.StringVar(&f.ReplaceLine, "replace-line", "",
-		"with --from-file: the `ID` that a refusal names, to accept a file of a restored etcd")
-	flags.BoolVar(&f.Prove, "prove", false, "also compare the snapshot with the HashKV of a running follower")
-	flags.BoolVar(&f.Held, "refuse-held", false, "take no backup while the cluster is being restored; for cron")
+		"with --from-file: accept a snapshot of a restored etcd, whose history replaces the one with this `ID`")
+	flags.BoolVar(&f.Prove, "prove", false, "also compare the snapshot's hash with that of a running follower")
+	flags.BoolVar(&f.Held, "refuse-held", false, "for cron: refuse to back up while a restore is unfinished")
 	flags.BoolVar(&f.Unencrypted, "unencrypted", false, "store it unencrypted although earlier backups are encrypted")
 	cli.AddPlan(cmd, &dryRun, "say which member would be asked and where the backup would go")
 	return cmd
@@ -99,8 +99,8 @@ func PrintBackup(a *cli.App, result backup.Result, err error) error {
 		if m.Sealed() {
 			sealed = "encrypted"
 		}
-		fmt.Fprintf(a.Prose(a.Out), "%s: backup %s at revision %d: %s, %s in %s, %s\n", m.Cluster, m.ID, m.Revision,
-			summary.Keys(m.Keys), catalog.Size(storedBytes(m)), nameStores(result.Stores), sealed)
+		fmt.Fprintf(a.Prose(a.Out), "%s: backup %s at revision %d: %s, %s%s, %s\n", a.ClusterLabel(m.Cluster), m.ID,
+			m.Revision, summary.Keys(m.Keys), catalog.Size(storedBytes(m)), describePlace(a, result.Stores), sealed)
 		return err
 	}
 	if m.Sealed() {
@@ -112,12 +112,17 @@ func PrintBackup(a *cli.App, result backup.Result, err error) error {
 	return err
 }
 
-// nameStores returns "store main", or "stores main and far".
-func nameStores(names []string) string {
-	if len(names) == 1 {
-		return "store " + names[0]
+// describePlace returns " in store main", or " in stores main and far". It returns "" for the only store of a person
+// who has named it by its URL, and so does not know its name.
+func describePlace(a *cli.App, stores []string) string {
+	switch {
+	case len(stores) > 1:
+		return " in stores " + setting.Join(stores)
+	case a.NamesOnlyStore():
+		return ""
+	default:
+		return " in store " + stores[0]
 	}
-	return "stores " + setting.Join(names)
 }
 
 // storedBytes returns the size of all files of a backup in one store, as list shows it.

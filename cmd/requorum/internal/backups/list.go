@@ -119,7 +119,7 @@ func runList(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
 		noteEmptyList(ctx, a, targets)
 		return partly
 	}
-	a.PrintNote("%s", commonFacts(rows))
+	a.PrintNote("%s", commonFacts(a, rows))
 	explainNotes(a, rows)
 	if len(targets) == 1 {
 		noteDamage(a, snaps)

@@ -31,7 +31,7 @@ func explainNotes(a *cli.App, rows []listed) {
 		}
 		end := ""
 		if !r.Protected && r.DeleteAt == nil {
-			end = ", saved until " + r.SavedUntil.Format("Jan 2")
+			end = ", kept until " + r.SavedUntil.Format("Jan 2")
 		}
 		a.PrintNote("%s is a safety copy: %s%s", r.ID, safetext.Line(r.SavedFor), end)
 	}
@@ -55,7 +55,8 @@ func explainExpiring(a *cli.App, rows []listed) {
 	if last != first {
 		when = "between " + first + " and " + last
 	}
-	a.PrintNote(`"expiring": will be deleted %s. To prevent that, run "requorum keep ID"`, when)
+	a.PrintNote(`"expiring": the retention rules no longer need it, so it will be deleted %s. `+
+		`To prevent that, run "requorum keep ID"`, when)
 }
 
 // noteDamage prints the damaged copies of backups that another store still has.

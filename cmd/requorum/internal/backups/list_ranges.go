@@ -124,19 +124,21 @@ func noteRanges(ctx context.Context, a *cli.App, repo *repository.Repository, sn
 	exact := slices.DeleteFunc(slices.Clone(ranges), isInexact)
 	shown := exact[max(0, len(exact)-summaryRanges):]
 
-	a.PrintNote("from what is stored, you can also restore:")
+	a.PrintNote("with --at, you can also restore:")
 	for _, r := range shown {
-		a.PrintNote("  every revision from %d to %d%s", r.First, r.Last, describeTimes(r, cli.Now()))
+		a.PrintNote("  %s", describeRange(r, cli.Now()))
 	}
 	if len(shown) < len(ranges) {
 		a.PrintNote("--ranges shows the earlier revisions, and the gaps")
 	}
 }
 
-// describeTimes returns a line with the times of a range, or "" if it has no duration.
-func describeTimes(r catalog.Range, now time.Time) string {
+// describeRange returns the revisions of a range, and its times if it has a duration.
+func describeRange(r catalog.Range, now time.Time) string {
+	revisions := fmt.Sprintf("any revision from %d to %d", r.First, r.Last)
 	if r.From.IsZero() || !r.From.Before(r.Until) {
-		return ""
+		return revisions
 	}
-	return fmt.Sprintf("\n    (by time: from %s to %s)", summary.Moment(r.From, now), summary.Moment(r.Until, now))
+	return fmt.Sprintf("any time from %s to %s,\n    or %s", summary.Moment(r.From, now), summary.Moment(r.Until, now),
+		revisions)
 }

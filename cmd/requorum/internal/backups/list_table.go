@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -26,6 +27,7 @@ func listTable(rows []listed, layout listLayout, now time.Time) (header []string
 	notes := func(r listed) string { return backupNotes(r, rows, old) }
 	hasNotes := any(func(r listed) bool { return notes(r) != "" })
 	hasDrills := any(func(r listed) bool { return r.Drill != nil })
+	hasVerdicts := any(func(r listed) bool { return r.VerifiedAt != nil || r.Failed })
 	lacksRoom := layout.isBrief && hasNotes && hasDrills
 	timeFormat := time.RFC3339
 	if lacksRoom && rows[0].Time.Year() == now.Year() { // the first row is the oldest
@@ -47,7 +49,7 @@ func listTable(rows []listed, layout listLayout, now time.Time) (header []string
 			return strconv.FormatInt(r.Revision, 10)
 		}},
 		{"STORED", !lacksRoom, func(r listed) string { return catalog.Size(r.StoredBytes) }},
-		{"VERIFIED", true, func(r listed) string { return verdict(now, r.VerifiedAt, r.Failed) }},
+		{"VERIFIED", hasVerdicts || !layout.isBrief, func(r listed) string { return verdict(now, r.VerifiedAt, r.Failed) }},
 		{"DRILLED", hasDrills, func(r listed) string {
 			if r.Drill == nil {
 				return "-"
@@ -129,7 +131,7 @@ func backupNotes(r listed, all []listed, oldLines map[string]bool) string {
 }
 
 // commonFacts returns what is the same for all backups and has no column.
-func commonFacts(rows []listed) string {
+func commonFacts(a *cli.App, rows []listed) string {
 	encrypted, plain, clusters := false, false, []string{}
 	var stores []string
 	saved := 0
@@ -138,8 +140,8 @@ func commonFacts(rows []listed) string {
 			saved++
 		}
 		encrypted, plain = encrypted || r.Encrypted, plain || !r.Encrypted
-		if !slices.Contains(clusters, r.Cluster) {
-			clusters = append(clusters, r.Cluster)
+		if name := safetext.Cluster(r.Cluster); !slices.Contains(clusters, name) {
+			clusters = append(clusters, name)
 		}
 		for _, s := range r.Stores {
 			if !slices.Contains(stores, s) {
@@ -152,11 +154,7 @@ func commonFacts(rows []listed) string {
 	if saved > 0 {
 		text += " and " + catalog.Count(saved, "safety copy")
 	}
-	place := " in store "
-	if len(stores) > 1 {
-		place = " in the stores "
-	}
-	text += " of " + strings.Join(clusters, ", ") + place + strings.Join(stores, ",")
+	text += " of " + strings.Join(clusters, ", ") + describePlace(a, stores)
 	switch {
 	case encrypted && !plain:
 		return text + ", encrypted"

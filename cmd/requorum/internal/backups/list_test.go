@@ -33,8 +33,8 @@ func TestListFits(t *testing.T) {
 		}
 	}
 
-	const want = "2 backups of payments in the stores main,offsite, encrypted"
-	if got := commonFacts([]listed{row, row}); got != want {
+	const want = "2 backups of payments in stores main and offsite, encrypted"
+	if got := commonFacts(&cli.App{}, []listed{row, row}); got != want {
 		t.Errorf("in common: %q, want %q", got, want)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"time"
 
 	"golang.org/x/term"
 
@@ -15,6 +16,7 @@ import (
 // Ask prints a question and returns the answer, one line. It ends with ctx, and with a hangup.
 func (a *App) Ask(ctx context.Context, question string) (string, error) {
 	fmt.Fprint(a.Err, question)
+	asked := Now()
 	answer := make(chan string, 1)
 	go func() {
 		line, _ := bufio.NewReader(a.In).ReadString('\n')
@@ -31,9 +33,16 @@ func (a *App) Ask(ctx context.Context, question string) (string, error) {
 		if err := a.HungUp(); err != nil { // what was typed ahead is no answer to this question
 			return "", err
 		}
-		a.session.keepAnswer(line)
+		a.session.keepAnswer(line, Now().Sub(asked))
 		return line, nil
 	}
+}
+
+// AnswerTime returns how long a person has taken to answer questions, also those of commands that this one has run.
+func (a *App) AnswerTime() time.Duration {
+	a.session.mu.Lock()
+	defer a.session.mu.Unlock()
+	return a.session.asked
 }
 
 // AskWhether asks a person whether a statement is true.

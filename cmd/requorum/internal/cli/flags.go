@@ -16,7 +16,7 @@ import (
 func (a *App) addGlobalFlags(root *cobra.Command) {
 	flags := root.PersistentFlags()
 	flags.StringVarP(&a.ConfigFile, "config", "c", "",
-		fmt.Sprintf("configuration `FILE` (default $%s, else the first of %s)", config.FileVariable,
+		fmt.Sprintf("configuration `FILE` (default $%s, else %s)", config.FileVariable,
 			JoinOr(config.SearchPath())))
 	flags.StringVarP(&a.Output, "output", "o", "table", "`FORMAT` of the data on stdout: table or json")
 	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"},

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/safetext"
@@ -75,8 +76,9 @@ type session struct {
 	mu      sync.Mutex
 	path    string // of the file; empty unless the command outlives a hangup
 	isPlan  bool
-	printed bytes.Buffer // before the hangup
-	file    io.Writer    // nil before the hangup
+	printed bytes.Buffer  // before the hangup
+	file    io.Writer     // nil before the hangup
+	asked   time.Duration // how long questions have waited for their answers
 }
 
 // joinSession returns streams that belong to a session. Those of a command that another one runs do so already.
@@ -123,9 +125,10 @@ func (s *session) keep(p []byte) {
 }
 
 // keepAnswer keeps a line that the terminal has shown by itself.
-func (s *session) keepAnswer(line string) {
+func (s *session) keepAnswer(line string, waited time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.asked += waited
 	s.keep([]byte(safetext.Line(line) + "\n"))
 }
 

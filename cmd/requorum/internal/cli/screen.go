@@ -24,9 +24,26 @@ func (a *App) Width(to io.Writer) int {
 	return widthOf(to)
 }
 
+// HelpWidth is like Width, but help that goes through a pipe, such as to less, fits the screen of stderr.
+func (a *App) HelpWidth(to io.Writer) int {
+	if screenWidth(to) == 0 {
+		return a.Width(a.Err)
+	}
+	return widthOf(to)
+}
+
 // IsBriefScreen reports whether a person reads stdout, and has not asked for detail. A command can then leave out what
 // scripts may expect in a pipe.
 func (a *App) IsBriefScreen() bool { return screenWidth(a.Out) > 0 && !a.IsDetailed() }
+
+// ClusterLabel returns the name of a cluster for the beginning of a line. A person could take it for another word, such
+// as etcd or default.
+func (a *App) ClusterLabel(name string) string {
+	if a.IsBriefScreen() {
+		return `cluster "` + name + `"`
+	}
+	return name
+}
 
 // isReporter reports whether a stream leads through the bars to stderr.
 func isReporter(to io.Writer) bool {

@@ -24,7 +24,7 @@ func (a *App) ScreenLog(level slog.Level) *slog.Logger {
 	return slog.New(screenLog{mu: new(sync.Mutex), w: a.Prose(a.Err), level: level})
 }
 
-// screenLog writes "TIME CLUSTER: TEXT". The text is the [onscreen.Words] of an entry, or else its message and
+// screenLog writes "TIME [CLUSTER] TEXT". The text is the [onscreen.Words] of an entry, or else its message and
 // attributes. It leaves out the stages of runs.
 type screenLog struct {
 	mu    *sync.Mutex
@@ -51,14 +51,14 @@ func (l screenLog) Handle(_ context.Context, r slog.Record) error {
 		return nil
 	}
 
-	for _, a := range attrs {
-		if a.Key == clusterKey && a.Value.String() != "" {
-			text = a.Value.String() + ": " + text
-			break
-		}
-	}
 	if r.Level >= slog.LevelWarn {
 		text = labelOf(r.Level) + ": " + text
+	}
+	for _, a := range attrs {
+		if a.Key == clusterKey && a.Value.String() != "" {
+			text = "[" + a.Value.String() + "] " + text
+			break
+		}
 	}
 
 	l.mu.Lock()

@@ -33,8 +33,8 @@ func MarkSourceAs(cmd *cobra.Command, name, usual string) {
 	cmd.Flag(name).Annotations = map[string][]string{sourceSetting: {usual}}
 }
 
-// sourceFlags returns the marked flags by their usual names.
-func sourceFlags(flags *pflag.FlagSet) map[string]*pflag.Flag {
+// SourceFlags returns the marked flags by their usual names.
+func SourceFlags(flags *pflag.FlagSet) map[string]*pflag.Flag {
 	marked := map[string]*pflag.Flag{}
 	flags.VisitAll(func(f *pflag.Flag) {
 		for _, usual := range f.Annotations[sourceSetting] {
@@ -71,12 +71,12 @@ func (a *App) HasSourceFlags(cmd *cobra.Command) bool {
 func (a *App) UseFlags(cluster string) {
 	a.Named = cmp.Or(a.Named, cluster)
 
-	given := sourceFlags(a.Flags)
+	given := SourceFlags(a.Flags)
 	a.inherited = map[string][]advice.Flag{}
 	var visit func(cmd *cobra.Command)
 	visit = func(cmd *cobra.Command) {
 		_, verb, _ := strings.Cut(cmd.CommandPath(), " ")
-		a.inherited[verb] = inheritFlags(given, sourceFlags(cmd.Flags()))
+		a.inherited[verb] = inheritFlags(given, SourceFlags(cmd.Flags()))
 		for _, sub := range cmd.Commands() {
 			visit(sub)
 		}
@@ -92,6 +92,13 @@ func (a *App) SuggestKey() { a.inherited["restore"] = append(a.inherited["restor
 
 // UsesFlags reports whether UseFlags was called.
 func (a *App) UsesFlags() bool { return a.inherited != nil }
+
+// NamesOnlyStore reports whether a person at a screen has given the only store by --store, and has never seen the name
+// that requorum uses for it.
+func (a *App) NamesOnlyStore() bool {
+	stores, _ := a.Flags.GetStringArray("store") // it fails only if the command lacks the flag
+	return a.UsesFlags() && len(stores) == 1 && a.IsBriefScreen()
+}
 
 // inheritFlags returns those of the given flags that another command takes, --store first.
 func inheritFlags(given, taken map[string]*pflag.Flag) []advice.Flag {

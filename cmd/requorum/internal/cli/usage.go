@@ -14,12 +14,12 @@ import (
 )
 
 // usageError is a mistake on the command line. Its exit code is 2.
-type usageError struct{ text string }
+type usageError struct{ error }
 
-func (e usageError) Error() string { return e.text }
+func (e usageError) Unwrap() error { return e.error }
 
 // Usage returns an error about the command line. Its exit code is 2.
-func Usage(format string, args ...any) error { return usageError{fmt.Sprintf(format, args...)} }
+func Usage(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
 // ExactArgs is like cobra.ExactArgs, but its error names the missing argument.
 func (a *App) ExactArgs(names ...string) cobra.PositionalArgs {

@@ -43,7 +43,7 @@ func DrillWork(t *wiring.Target) daemon.Work {
 		}
 		log.Info("the drill is reported", "outcome", string(report.Outcome), "source", report.Source.ID,
 			"rpo_seconds", report.RPOSeconds, "rto_seconds", report.RTOSeconds, "report", report.Report,
-			onscreen.Say("the result of the drill is %q; requorum drills show %s has its report", report.Outcome, report.ID))
+			onscreen.Say("drill result: %s (report: requorum drills show %s)", report.Outcome, report.ID))
 		if f := report.Failure; f != nil && report.Outcome == drills.Missed {
 			text := fmt.Sprintf("%s (drill %s, which proved the restore); try: %s", f.Found, report.ID, f.Try)
 			return daemon.Report{}, drillFailure{text, err}

@@ -44,13 +44,13 @@ func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 creates missing keys; --overwrite also resets changed ones.
 
 A single deleted KEY gets the value that it had before its deletion. With --prefix, --all-keys, --overwrite or
---exact, the values are those of the newest backup; give --at for a later or an earlier moment.
+--exact, the values come from the newest backup, without the changes saved since. Use --at for any other moment.
 
-The command skips keys with a lease, Patroni's own keys except config, and keys that somebody changes
-meanwhile. It also skips keys whose past value is uncertain, and then exits with 3.
+It skips keys with a lease, Patroni's keys (except its "config" key), and keys that somebody changes meanwhile. It
+also skips keys whose past value is uncertain, and then exits with 3.
 
-The present keys are saved first, for 30 days. The output ends with the command that undoes the writes.
-After an interruption, repeat the same command.`,
+Before it writes, it saves a safety copy, which is kept for 30 days. The output ends with the command that undoes
+the writes. After an interruption, repeat the same command.`,
 		Example: `  requorum restore-keys dcs /app/config
   requorum restore-keys dcs /app/ --prefix --at "2h ago"
   requorum restore-keys default /app/config --store /mnt/backups`,
@@ -78,18 +78,18 @@ After an interruption, repeat the same command.`,
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.Prefixes, "prefix", nil,
-		"take KEY as a prefix, as etcdctl does, or give the `PREFIX` here; may be repeated")
+		"all keys that begin with `PREFIX`; or write KEY --prefix, as for etcdctl; may be repeated")
 	cli.AddKeyIsPrefix(cmd, &isPrefix)
 	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
 	wiring.AddAt(cmd, &f.At)
 	flags.Lookup("at").Usage = "`WHEN` the keys had the wanted values: a revision, a moment such as \"2h ago\", " +
 		"or a backup ID"
-	flags.BoolVar(&f.Overwrite, "overwrite", false, "also reset keys that have another value by now")
+	flags.BoolVar(&f.Overwrite, "overwrite", false, "also reset keys whose value has changed")
 	flags.BoolVar(&f.Exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")
-	flags.StringVar(&f.undo, "undo", "", "undo the run that saved its keys under this `ID`")
-	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "write the keys although they are another cluster's")
-	flags.BoolVar(&f.IgnoreQuota, "ignore-quota", false, "write the keys although etcd can reach its quota")
+	flags.StringVar(&f.undo, "undo", "", "undo an earlier restore-keys, which has printed this `ID`")
+	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept keys from a backup of another cluster")
+	flags.BoolVar(&f.IgnoreQuota, "ignore-quota", false, "write the keys even if they could fill etcd's quota")
 	cli.AddPlan(cmd, &f.dryRun, "only show what would be written")
 	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask")
 	f.from.AddCluster(cmd)
@@ -344,7 +344,7 @@ func confirmWrites(ctx context.Context, t *wiring.Target, d writeDecision) error
 	case showOnly:
 		t.PrintNote("would write %s", keys)
 	case writeIfConfirmed:
-		t.PrintNote("This changes %s in the running cluster %s.", keys, t.Cluster.Name)
+		t.PrintNote("This changes %s in the running cluster %q.", keys, t.Cluster.Name)
 		confirmed, err := t.AskName(ctx)
 		if err != nil || !confirmed {
 			return errors.Join(err, errors.New("not confirmed: nothing was written"))

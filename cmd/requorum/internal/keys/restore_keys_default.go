@@ -35,10 +35,14 @@ func noteDefaultStates(t *wiring.Target, r restorekeys.Request) {
 
 // describeOrigin returns where the value of a missing key comes from. The running cluster has it only in its history.
 func describeOrigin(t *wiring.Target, p state.Point) string {
-	if p.Kind == state.KindCluster && p.Note == "" && !t.IsDetailed() {
+	switch {
+	case p.Note != "" || t.IsDetailed():
+		return p.String()
+	case p.Kind == state.KindCluster:
 		return "from etcd's history"
+	default:
+		return fmt.Sprintf("from the backups, at revision %d", p.Revision)
 	}
-	return p.String()
 }
 
 // spellLog returns the command that shows the changes of the cluster.

@@ -18,6 +18,7 @@ import (
 	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/recovery/summary"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/sys/notice"
 	"github.com/requorum/requorum/internal/text/advice"
@@ -46,8 +47,7 @@ The exit code is 0 ok, 1 warning, 2 critical, 3 unknown. "requorum status" is th
 		RunE: func(cmd *cobra.Command, args []string) error { return runCheck(cmd.Context(), env, &from, args, wait) },
 	}
 	cmd.Flags().DurationVar(&wait, "wait", 30*time.Second,
-		"how long to watch agents until they are seen renewing their leases, which most do every third of the TTL; 0 "+
-			"leaves them out")
+		"how long to wait for clients such as Patroni to renew their leases; 0 skips the check of clients")
 	from.AddCluster(cmd)
 	return cmd
 }
@@ -188,7 +188,7 @@ func describeBackups(a *cli.App, c *check.Result) string {
 	case a.IsBriefScreen() && c.HasAllStored():
 		return last + ", no unsaved changes"
 	case a.IsBriefScreen():
-		return last + ", changes saved up to " + catalog.Age(age) + " ago"
+		return last + ", changes saved until " + summary.Moment(c.Capture.StoredUntil, cli.Now())
 	case isBehind:
 		return last + ", changes stored until " + catalog.Age(age) + " ago"
 	}
@@ -198,8 +198,9 @@ func describeBackups(a *cli.App, c *check.Result) string {
 // showVerdict prints the first line of a result. Monitoring systems read only this line, so in a pipe it stays whole,
 // and also names what was not checked.
 func showVerdict(a *cli.App, c *check.Result, hasTimer bool) {
-	line := fmt.Sprintf("%s: %s: %s, %s, %s", strings.ToUpper(cmp.Or(string(c.Worst()), "ok")), c.Cluster,
-		check.DescribeMembers(c.Members, c.Serving), describeBackups(a, c), catalog.Count(len(c.Problems), "problem"))
+	line := fmt.Sprintf("%s: %s: %s, %s, %s", strings.ToUpper(cmp.Or(string(c.Worst()), "ok")),
+		a.ClusterLabel(c.Cluster), check.DescribeMembers(c.Members, c.Serving), describeBackups(a, c),
+		catalog.Count(len(c.Problems), "problem"))
 	if a.IsBriefScreen() {
 		safetext.Linef(a.Prose(a.Out), "%s", line)
 		return
@@ -209,7 +210,7 @@ func showVerdict(a *cli.App, c *check.Result, hasTimer bool) {
 		line += "; " + untried
 	}
 	if len(c.UnseenParts) > 0 {
-		line += "; not seen: " + strings.Join(c.UnseenParts, ", and ")
+		line += "; not checked: " + strings.Join(c.UnseenParts, ", and ")
 	}
 	safetext.Linef(a.Out, "%s", line)
 }
@@ -227,7 +228,7 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 		safetext.Linef(out, "note: %s", note)
 	}
 	if c.Unseen != "" {
-		safetext.Linef(out, "not seen: %s", c.Unseen)
+		safetext.Linef(out, "not checked: %s", c.Unseen)
 	}
 	if r := c.Readiness; r != nil && !a.UsesFlags() {
 		safetext.Linef(out, "%s", describeReadiness(a, r))
@@ -252,7 +253,7 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 // describeReadiness returns the parts of a result. A screen gets only the age, if no part needs attention.
 func describeReadiness(a *cli.App, r *readiness.Result) string {
 	if proven := r.ProvenAt(); a.IsBriefScreen() && !proven.IsZero() {
-		return "the last check whether a restore would work passed " + catalog.Age(max(0, cli.Now().Sub(proven))) + " ago"
+		return "readiness for a restore: ok when last tested, " + catalog.Age(max(0, cli.Now().Sub(proven))) + " ago"
 	}
 	return "readiness: " + r.Describe(a.Complete, cli.Now())
 }

@@ -17,7 +17,7 @@ import (
 )
 
 func NewNotifyCommand(env *wiring.Env) *cobra.Command {
-	cmd := &cobra.Command{Use: "notify", Short: "The receivers that serve notifies"}
+	cmd := &cobra.Command{Use: "notify", Short: "Test where alerts are sent"}
 	cli.GroupCommand(cmd)
 	cmd.AddCommand(&cobra.Command{
 		Use:   "test",

@@ -38,14 +38,15 @@ func NewServeCommand(env *wiring.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve [CLUSTER]",
 		Short: "Run scheduled backups and drills, with alerts, metrics and a status page",
-		Long: `Takes backups on a schedule, and watches etcd. It serves a status page, metrics and a JSON API.
-SIGTERM or Ctrl-C stops it, with exit code 0. Work that has begun gets a minute to end (setting: serve.grace).
+		Long: `Takes backups on a schedule, and saves every change between them. It also watches etcd, and serves a status
+page, metrics and a JSON API.
 
-SIGHUP reloads the configuration file. If the file is invalid, you get an alert, and the old settings stay.
+After init, it needs no flags. The schedule is schedules.snapshot in the configuration file. SIGHUP reloads that file;
+if it is invalid, you get an alert, and the old settings stay.
 
-With --store, it backs up the one CLUSTER (by default "default") without a configuration, and captures its changes. It
-deletes nothing without --keep. After init, leave --store out: the schedule is then in the configuration file, as
-schedules.snapshot.`,
+Without a configuration, give --store and --schedule. Old backups are then deleted only if you give --keep.
+
+SIGTERM or Ctrl-C stops it, with exit code 0. It waits up to a minute for running work (setting: serve.grace).`,
 		Example: "  requorum serve --store /backups --schedule @hourly --keep hourly=48,daily=14",
 		Args:    cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -50,16 +50,19 @@ func NewRepairCommand(env *wiring.Env, run Program) *cobra.Command {
 		Use:        "repair [CLUSTER]",
 		SuggestFor: []string{"fix", "heal"},
 		Short:      "Find out why etcd is not healthy, and repair it",
-		Long: `Finds out what is wrong, and proposes the remedy that loses least: a start of etcd, replace-member, restore,
-restore-keys or defrag. It asks before it applies that, and then checks again. Where only a person can help, it says
-what to do, and exits with 1.
+		Long: `Finds out what is wrong with etcd, and proposes the remedy that loses least. It can start etcd, replace a
+member, restore the cluster, put keys back, or free space. It asks first, and checks the result. If only a person can
+help, it says what to do, and exits with 1.
 
-It also asks what only you can know, such as whether a machine is gone. --yes does not answer that (exit code 14).
-Without a configuration, run it as root on the machine of a member.
+Some remedies depend on a fact that only you know, such as whether a machine is gone. It asks for that even with --yes.
+Without an answer, it exits with 14.
 
-If the configuration is lost, give --store and --identity-file, and no --endpoints: it is then recovered from the
-newest backup. If all machines are new, repair rebuilds the cluster on them, and starts the service. After an
-interruption, repeat the same command.`,
+If you have never run init, run repair as root on the machine of a member.
+
+If the configuration is lost, repair recovers it from the newest backup: give --store and --identity-file, but not
+--endpoints. That also works if all machines are new.
+
+After an interruption, repeat the same command.`,
 		Example: "  requorum repair\n  requorum repair --store s3://backups/etcd --identity-file requorum.key",
 		Args:    cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -69,7 +72,7 @@ interruption, repeat the same command.`,
 	}
 	flags := cmd.Flags()
 	cli.AddPlan(cmd, &f.plan, "show the causes and the plan of the first remedy, and change nothing")
-	flags.BoolVarP(&f.yes, "yes", "y", false, "do not ask for the name of the cluster; answers no other question")
+	flags.BoolVarP(&f.yes, "yes", "y", false, "skip the confirmation; other questions are still asked")
 	flags.StringVar(&f.from, "from", "", "`SOURCE` if a restore is needed, such as file:PATH for a snapshot of etcdctl")
 	wiring.AddGone(flags, &f.gone)
 	flags.StringArrayVar(&f.answers.Fenced, "fenced", nil,

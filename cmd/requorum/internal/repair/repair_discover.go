@@ -67,11 +67,8 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 	}
 	env.Reporter.Say("Searching for etcd on this machine ...")
 	found, err := env.InspectCluster(ctx, flags, search)
-	if errors.Is(err, cluster.ErrAuth) {
-		return nil, fmt.Errorf("there is no configuration, so give the login of etcd's root user as "+
-			"ETCDCTL_USER=root:PASSWORD: %w", cluster.ErrAuth)
-	} else if err != nil {
-		return nil, offerDataDir(fmt.Errorf("there is no configuration, and the search for etcd has failed: %w", err), f)
+	if err != nil {
+		return nil, explainFailedSearch(env, err, f)
 	}
 	if d := found.Distribution(); d != "" {
 		return nil, refuseDistribution(d, flags.Cluster)
@@ -109,13 +106,37 @@ func refuseDataDirBesideStore(env *wiring.Env, f repairFlags) error {
 	}
 }
 
+// explainFailedSearch returns the error of a search for etcd with the ways out, which need no configuration.
+func explainFailedSearch(env *wiring.Env, err error, f repairFlags) error {
+	if errors.Is(err, cluster.ErrAuth) {
+		return fmt.Errorf("there is no configuration, so give the login of etcd's root user as "+
+			"ETCDCTL_USER=root:PASSWORD: %w", cluster.ErrAuth)
+	}
+
+	if !errors.Is(err, setup.ErrNoServer) {
+		return offerDataDir(fmt.Errorf("there is no configuration, and the search for etcd has failed: %w", err), f)
+	}
+
+	stopped := advice.Repeat(advice.Flag{Name: "--data-dir", Value: "DIR"}).
+		OnlyIf("etcd is only stopped, and its data is still in DIR")
+	elsewhere := advice.Paste(env.Repeat(nil)).
+		OnlyIf("etcd is on another machine, or belongs to another user").
+		After("log in on the machine of a member, as root")
+	return &advice.Error{Err: cli.Usage("no etcd was found on this machine, and there is no configuration"),
+		Offer: advice.Of(stopped, chooseRestore(f), elsewhere)}
+}
+
 // offerDataDir adds the restore that needs no host to an error that keeps a repair from the hosts.
 func offerDataDir(err error, f repairFlags) error {
-	choice := decide.OfferStore()
+	return &advice.Error{Err: err, Offer: advice.Of(chooseRestore(f))}
+}
+
+// chooseRestore returns the restore that needs no host, from the source of the call.
+func chooseRestore(f repairFlags) advice.Choice {
 	if strings.HasPrefix(f.from, "file:") {
-		choice = decide.OfferDataDir(advice.RunGlobal("restore").With(advice.From(f.from)))
+		return decide.OfferDataDir(advice.RunGlobal("restore").With(advice.From(f.from)))
 	}
-	return &advice.Error{Err: err, Offer: advice.Of(choice)}
+	return decide.OfferStore()
 }
 
 // refuseDistribution returns the refusal for the etcd of a distribution, on a machine without a configuration.

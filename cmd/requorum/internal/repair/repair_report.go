@@ -80,6 +80,12 @@ func (r *repairRun) showCause(what string) {
 func (r *repairRun) showRemedy(c diagnosis.Cause) {
 	r.showCause(c.What)
 
+	isPlanNext := c.Kind == diagnosis.QuorumLost && c.Remedy.Condition == "" && !r.IsDetailed()
+	if isPlanNext && c.Remedy.Purpose == diagnosis.ToRebuild { // the plan names the source
+		r.say("Repair: restore the cluster, as follows.")
+		return
+	}
+
 	var parts []string
 	switch action := c.Remedy.Action; {
 	case action.IsCommand():
@@ -90,8 +96,7 @@ func (r *repairRun) showRemedy(c diagnosis.Cause) {
 
 	choice := c.Remedy.Choice()
 	effect := choice.Effect()
-	isPlanNext := c.Kind == diagnosis.QuorumLost && c.Remedy.Condition == ""
-	if isPlanNext && !r.IsDetailed() { // the plan has the exact loss
+	if isPlanNext { // the plan has the exact loss
 		effect = choice.Note
 	}
 	if effect != "" {
@@ -221,7 +226,7 @@ func (r *repairRun) spellCause(c diagnosis.CauseReport) diagnosis.CauseReport {
 
 func (r *repairRun) showLeft(report repaired) {
 	for _, unseen := range report.Unseen {
-		r.say("Not seen: %s", safetext.Line(unseen))
+		r.say("Not checked: %s", safetext.Line(unseen))
 	}
 	var gone []string
 	for _, c := range report.Causes {
@@ -239,7 +244,12 @@ func (r *repairRun) showLeft(report repaired) {
 		} else {
 			r.showCause(c.What)
 		}
-		if isShared := i+1 < len(report.Causes) && reflect.DeepEqual(c.Choices(), report.Causes[i+1].Choices()); !isShared {
+
+		switch isShared := i+1 < len(report.Causes) && reflect.DeepEqual(c.Choices(), report.Causes[i+1].Choices()); {
+		case isShared:
+		case r.hasShownOnlyPlan(c):
+			r.say("To do it: %s", r.Repeat(nil, "plan", "dry-run"))
+		default:
 			fmt.Fprint(r.text(), r.ListChoices(advice.Of(c.Choices()...), label))
 		}
 	}
@@ -267,6 +277,13 @@ func (r *repairRun) showLeft(report repaired) {
 	if r.discovered != nil {
 		r.say("To set up backups: %s", safetext.Command("requorum", "init", r.Cluster.Name))
 	}
+}
+
+// hasShownOnlyPlan reports whether --plan has just described the only way out of a cause to a person.
+func (r *repairRun) hasShownOnlyPlan(c diagnosis.CauseReport) bool {
+	isPlanned := r.plan && slices.ContainsFunc(r.steps, func(s repairStep) bool { return s.Cause.What == c.What })
+	isOnlyWay := c.Remedy != nil && c.Remedy.If == "" && len(c.Otherwise) == 0
+	return isPlanned && isOnlyWay && r.IsBriefScreen()
 }
 
 // describeProblem returns the text of a problem. Without -v, it does not repeat what a partly done remedy has printed.
@@ -369,7 +386,7 @@ func (r *repairRun) judge(result repair.Result, report repaired) (outcome string
 	case report.OK && len(r.steps) == 0:
 		return "needs no repair: it is healthy", cli.ExitOK
 	case report.OK && !isPartly:
-		return fmt.Sprintf("is repaired, in %.0f s", report.Seconds), cli.ExitOK
+		return fmt.Sprintf("is repaired, in %.0f s", max(1, report.Seconds-r.AnswerTime().Seconds())), cli.ExitOK
 	case result.Verdict() == diagnosis.NotCompared && len(r.checked.Critical()) == 0:
 		return "serves, but it is unknown whether it has all its data: " + r.adviseUncompared(), cli.ExitPartly
 	case r.plan && len(result.Applied) > 0:

@@ -27,16 +27,16 @@ func NewRestoreCommand(env *wiring.Env) *cobra.Command {
 		Short: "Rebuild the whole cluster from a backup, and prove it",
 		Long: `Shows what it will do and what is lost, and asks. Then it stops etcd, gives every member the restored data,
 starts etcd, and checks that etcd and its clients, such as Patroni, work again. The old data dirs are kept
-as DIR.before-RUN.
+as DIR.before-RUN. To undo a restore, run "requorum rollback".
 
-If data could be lost, it refuses (exit code 14), and prints the risk and the flag that accepts it. --yes
-accepts no such risk. After an interruption, the same command continues, and
-"requorum rollback" undoes it.
+If the plan has a risk that you could avoid, such as replacing a healthy cluster, it refuses with exit code 14. It then
+names the flag that accepts that risk. After an interruption, repeat the same command.
 
-With --data-dir, it needs no configuration, root or SSH, and you stop and start etcd yourself:
+With --data-dir, it needs no configuration, root or SSH. You stop and start etcd yourself, it asks nothing, and
+CLUSTER is optional:
   requorum restore --store URL --data-dir DIR [--at '10m ago']
 
-For several members or Patroni, run that once: it writes one file, and prints the command for each host.`,
+With several members or with Patroni, run that command on one host only. It prints what to run on each host.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
 				return cli.Usage("to restore backup %s: %s", args[1], env.Mention("restore", args[0], "--at", args[1]))
@@ -62,20 +62,19 @@ For several members or Patroni, run that once: it writes one file, and prints th
 	flags.StringVar(&f.At, "at", "",
 		"`WHAT` to restore: a backup ID, a revision, or a moment such as \"2h ago\" "+
 			"(default: the newest backup, and the writes saved since)")
-	flags.StringVar(&f.Before, "before", "", "the state before the last change of `KEY`")
+	flags.StringVar(&f.Before, "before", "", "go back to just before the last change of `KEY`")
 	flags.StringVar(&f.From, "from", "",
-		"`SOURCE`: store, store:NAME, survivor:MEMBER or file:PATH "+
-			"(default the freshest of backups and, without a quorum, members' own data)")
+		"`SOURCE` of the data: store, store:NAME, file:PATH, or survivor:MEMBER for a member's disk. "+
+			"By default, it is the backups; after a loss of quorum, a disk with newer data is preferred")
 	cli.AddPlan(cmd, &f.Plan, "show what would be done and change nothing")
 	flags.BoolVar(&f.Resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.ReplaceHealthy, "replace-healthy", "",
 		"replace the healthy cluster `NAME`; what it wrote since the backup is lost")
 	flags.StringVar(&f.As, "as", "",
-		"build a cluster of its own with this `NAME`, on other members, from the backups of CLUSTER "+
-			"or, with --from survivor:MEMBER, from the disk of one of its members")
-	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "install data of another cluster")
+		"restore into a new, separate cluster with this `NAME`, on other members")
+	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept a backup of another cluster")
 	flags.BoolVar(&f.SetPassword, "set-password", false,
-		"give the configured user the configured password, instead of that in the backup")
+		"replace the password of requorum's etcd user in the backup with the configured one")
 	wiring.AddGone(flags, &f.Gone)
 	f.AddEmpty(cmd)
 	f.Add(cmd)

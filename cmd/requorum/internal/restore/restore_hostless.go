@@ -33,16 +33,16 @@ type hostlessFlags struct {
 
 func (f *hostlessFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.dataDir, "data-dir", "", "only write a member into this empty `DIR`; you stop and start etcd")
+	flags.StringVar(&f.dataDir, "data-dir", "", "restore into this empty data `DIR`; you stop and start etcd")
 	flags.StringVar(&f.walDir, "wal-dir", "", "with --data-dir: the `DIR` that etcd has as --wal-dir")
 	flags.StringVar(&f.layout.Name, "name", "", "with --data-dir: the `NAME` of the member (default from the backup)")
 	flags.StringVar(&f.layout.PeerURLs, "initial-advertise-peer-urls", "",
-		"with --data-dir: its peer `URLS` (default from the backup)")
+		"with --data-dir: the member's peer `URLS` (default from the backup)")
 	flags.StringVar(&f.layout.InitialCluster, "initial-cluster", "",
 		"with --data-dir: all members, as `NAME=URL,…` (default from the backup)")
-	flags.String("initial-cluster-token", "", "accepted for etcdutl's sake; every restore has a random `TOKEN`")
+	flags.String("initial-cluster-token", "", "ignored; every restore gets a random `TOKEN`")
 	flags.StringVar(&f.decision, "decision", "",
-		"continue with the `FILE` that the first call with --data-dir has written")
+		"the second step after --data-dir; the first step prints the whole command, with its `FILE`")
 
 	f.source.AddCluster(cmd)
 	f.source.NeedsNoEtcd, f.source.Restores = true, true

@@ -52,8 +52,8 @@ func (c hostlessCall) showBegun(t *wiring.Target, result hostless.Result) error 
 		c.sayCommand(c.startOfCopy(result))
 	default:
 		c.say("\n%s", describeDataDir(result))
-		c.say("1. Start etcd on it.")
-		c.say("2. Verify and record the restore. Until then, backups come with a warning.")
+		c.say("1. Start etcd with that data dir and your usual flags.")
+		c.say("2. Finish the restore with this command, which verifies and records it:")
 		c.sayCommand(out.LastCommand)
 	}
 	return nil
@@ -140,10 +140,10 @@ func hostOf(m restore.Member) string {
 }
 
 func describeDataDir(r hostless.Result) string {
-	text := fmt.Sprintf("The data dir %s is restored: member %s, %s, owned by %s.", r.DataDir, r.Member,
-		summary.Keys(r.Plan.Prepared.Keys), r.Owner)
+	text := fmt.Sprintf("Restored %s for member %q into the directory %s, owned by %s.",
+		summary.Keys(r.Plan.Prepared.Keys), r.Member, r.DataDir, r.Owner)
 	if r.Owner == "root" { // nothing has shown the user of etcd
-		text += "\nIf etcd runs as another user, give it to that user with chown -R."
+		text += "\nIf etcd runs as another user, change the owner with chown -R."
 	}
 	return text
 }
@@ -176,8 +176,6 @@ func (c hostlessCall) showFinished(t *wiring.Target, cluster string, report rest
 		c.showUnrecorded(t, report.Unrecorded, r)
 	case r.Repository != nil && !r.MayBackUp:
 		c.say("The restore is recorded. Unless the service runs, take a backup now, in your usual way.")
-	case r.Repository != nil:
-		c.say("The restore is recorded.")
 	}
 
 	if t.JSON() {

@@ -42,10 +42,11 @@ Run it on a machine with an etcd member, or give --endpoints. It finds the other
 asks where to store backups, and whether to encrypt them. Backups are signed with a new key, requorum-signing.key. The
 cluster is called etcd unless you give another name.
 
-If requorum is installed from its deb or rpm package, root's file is /etc/requorum/requorum.yaml, and init also enables
-the systemd service. It asks before that service gets the store's credentials and etcd's TLS files; the service never
-gets SSH keys or temporary credentials. It also offers a daily check, as root, that a restore would work. Exit code 3
-means that the service, that check or a restore would fail.
+If you run it as root, and requorum is installed from its deb or rpm package, it writes /etc/requorum/requorum.yaml
+and enables the systemd service. It asks before it gives the service the store's credentials and etcd's TLS files. The
+service never gets SSH keys or temporary credentials. init also offers a daily check, as root, that a restore would work.
+
+Exit code 3 means that the service, the daily check or a restore would fail.
 
 If you repeat it, it does only what is left; keys and settings stay. A new name adds a cluster, by default with the
 stores and keys of the first one.`,
@@ -149,7 +150,7 @@ func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) err
 	if err := disk.WriteNew(env.ConfigFile, []byte(d.Text())); err != nil {
 		return err
 	}
-	env.PrintNote("wrote %s, in which this cluster is called %q", env.ConfigFile, d.Cluster)
+	env.PrintNote("wrote %s, which calls %s", env.ConfigFile, d.DescribeNames())
 	return finishInit(ctx, env, d, f)
 }
 
@@ -256,7 +257,7 @@ func askForInit(ctx context.Context, a *cli.App, f *initFlags) error {
 	if f.choosesEncryption() {
 		return nil
 	}
-	answer, err := a.Ask(ctx, "Encrypt backups with a new key? They contain etcd's secrets. [Y/n] ")
+	answer, err := a.Ask(ctx, "Backups contain all secrets in etcd. Encrypt them with a new key? [Y/n] ")
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func (env *Env) InspectCluster(ctx context.Context, f config.Flags, search setup
 		},
 	})
 	if errors.As(err, new(setup.ChoiceError)) {
-		return nil, cli.Usage("%v", err)
+		return nil, cli.Usage("%w", err)
 	}
 	return found, err
 }

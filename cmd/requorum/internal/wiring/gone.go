@@ -14,7 +14,7 @@ import (
 // AddGone adds --gone.
 func AddGone(flags *pflag.FlagSet, gone *[]string) {
 	flags.StringArrayVar(gone, "gone", nil,
-		"continue without member `NAME` and its Patroni node, whose machine stays off; may be repeated")
+		"the machine of member `NAME` is lost and stays off: give up the member and its Patroni node; may be repeated")
 }
 
 // ApplyGone adds the flags for which --gone stands, and says what it gives up.

@@ -51,24 +51,25 @@ type RestoreFlags struct {
 // Add adds the flags that both commands have.
 func (f *RestoreFlags) Add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask for the name of the cluster; overrides no refusal")
-	flags.StringVar(&f.TakeOver, "take-over", "", "continue in place of `RUN`, whose process is dead")
+	flags.BoolVarP(&f.Yes, "yes", "y", false, "skip the confirmation; this overrides no refusal")
+	flags.StringVar(&f.TakeOver, "take-over", "", "continue the run with the ID `RUN`, whose process has died")
 	flags.StringVar(&f.Members, "members", "",
 		"with --as: `FILE` that lists the new members, as in a configuration")
-	flags.StringArrayVar(&f.Without, "without", nil, "leave the member `NAME` out; may be repeated")
+	flags.StringArrayVar(&f.Without, "without", nil,
+		"member `NAME` is unreachable for now: continue without it; may be repeated")
 	flags.StringArrayVar(&f.Fenced, "fenced", nil,
-		"confirm that the old member `NAME` stays powered off; may be repeated")
+		"you promise that the old member `NAME` is powered off and stays off; may be repeated")
 	flags.StringVar(&f.targetVersion, "target-version", "",
-		"`VERSION` of the etcd servers that will start, such as 3.5.35 (default as found)")
+		"`VERSION` of the etcd servers that will start, such as 3.5.35 (default: detected)")
 	f.scopeFlags.add(flags)
 	f.AddKeyAnswers(flags)
-	flags.BoolVar(&f.ControlPlane.OtherCA, "other-ca", false, "allow that Kubernetes has another CA on the hosts")
+	flags.BoolVar(&f.ControlPlane.OtherCA, "other-ca", false, "continue even if the hosts have a different CA")
 	flags.BoolVar(&f.ControlPlane.OtherServiceAccountKey, "other-service-account-key", false,
-		"allow that Kubernetes rejects the service-account tokens of the backup")
+		"continue even if Kubernetes will reject the backup's service-account tokens")
 	flags.BoolVar(&f.ControlPlane.MissingKeys, "missing-encryption-keys", false,
-		"allow that Kubernetes cannot decrypt some objects")
+		"continue even if Kubernetes cannot decrypt some objects")
 	flags.DurationVar(&f.agentDeadline, "agent-deadline", 0,
-		"how long to wait for the agents (default the longest deadline of the configured ones)")
+		"how long to wait for clients such as Patroni (default: as configured)")
 }
 
 var serverVersion = regexp.MustCompile(`^\d+\.\d+\.\d+$`)

@@ -57,7 +57,7 @@ func (f *SourceFlags) AddStores(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.Stores, "store", nil,
 		"without a configuration: where the backups are, a directory or a `URL` such as "+
 			"s3://bucket/prefix?region=… (for MinIO, add &endpoint=…); may be repeated")
-	flags.StringVar(&f.Path, "path", "", "`PATH` in that store (default the cluster's name)")
+	flags.StringVar(&f.Path, "path", "", "`PATH` of the backups inside the store (default the cluster's name)")
 	cli.MarkSource(cmd, "store", "path")
 }
 
@@ -72,20 +72,20 @@ func (f *SourceFlags) AddIdentity(cmd *cobra.Command) {
 func (f *SourceFlags) AddSpool(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.spoolDir, "spool-dir", "", "`DIR` for temporary, unencrypted copies of the database")
-	flags.BoolVar(&f.tmpfs, "allow-tmpfs-spool", false, "allow a --spool-dir in memory")
+	flags.BoolVar(&f.tmpfs, "allow-tmpfs-spool", false, "allow --spool-dir to be in memory")
 	cli.MarkSource(cmd, "spool-dir", "allow-tmpfs-spool")
 }
 
 // AddRecipients adds the flag for the keys that encrypt backups.
 func (f *SourceFlags) AddRecipients(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVar(&f.Recipients, "recipient", nil, "age `RECIPIENT` to encrypt to; may be repeated")
+	cmd.Flags().StringArrayVar(&f.Recipients, "recipient", nil, "encrypt to this `RECIPIENT`, an age public key; may be repeated")
 	cli.MarkSource(cmd, "recipient")
 }
 
 // AddKeep adds the flag for the retention.
 func (f *SourceFlags) AddKeep(cmd *cobra.Command) {
 	cmd.Flags().StringSliceVar(&f.Keep, "keep", nil,
-		"with --store: the `RULES` of the retention, such as hourly=48,daily=14 (default: keep all backups)")
+		"with --store: `RULES` for how many backups to keep, such as hourly=48,daily=14 (default: keep all backups)")
 	cli.MarkSource(cmd, "keep")
 }
 
@@ -107,13 +107,14 @@ func (f *SourceFlags) AddEndpoints(cmd *cobra.Command) {
 
 	flags.StringSliceVar(&f.Endpoints, "endpoints", nil,
 		"with --store: client `URLS` of the members, or HOST:PORT (default "+defaultEndpoint+")")
-	flags.StringVar(&f.CA, "ca", "", "`FILE` of the authority that signed the members' certificates")
+	flags.StringVar(&f.CA, "ca", "", "CA certificate `FILE`")
 	flags.StringVar(&f.Cert, "cert", "", "client certificate `FILE`")
 	flags.StringVar(&f.Key, f.keyFlag, "", "`FILE` with the private key of --cert")
 	flags.StringVar(&f.serverName, "server-name", "",
-		"`NAME` that the members' certificates are for, if not the endpoints' own")
-	flags.StringVar(&f.Username, "username", "", "etcd `USER`")
-	flags.StringVar(&f.user, "user", "", "`NAME[:PASSWORD]`, as for etcdctl; other users can see it in ps")
+		"host `NAME` to expect in the members' certificates")
+	flags.StringVar(&f.Username, "username", "", "log in as this etcd `USER`")
+	flags.StringVar(&f.user, "user", "",
+		"log in as `NAME[:PASSWORD]`, as with etcdctl; ps shows the password to other users")
 	flags.StringVar(&f.Password, "password", "", "")
 	flags.Lookup("password").Hidden = true
 	flags.StringVar(&f.passwordFile, "password-file", "", "`FILE` with the user's password")

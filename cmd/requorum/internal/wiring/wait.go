@@ -51,5 +51,10 @@ func SayAsking(t *Target) {
 	if len(t.Cluster.Scopes()) > 0 {
 		asked = append(asked, "Patroni")
 	}
-	t.Reporter.Say("Asking %s and store %s ...", strings.Join(asked, ", "), strings.Join(t.Cluster.Stores, ", "))
+
+	stores := "store " + strings.Join(t.Cluster.Stores, ", ")
+	if t.NamesOnlyStore() {
+		stores = "the store"
+	}
+	t.Reporter.Say("Asking %s and %s ...", strings.Join(asked, ", "), stores)
 }
