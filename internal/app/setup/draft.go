@@ -136,7 +136,7 @@ func (d Draft) clusterText(stores []string) string {
 		if len(d.Recipients) == 0 || d.IdentityFile != "" { // a drill decrypts a backup
 			line("      drill: \"@weekly\" # rehearses a restore on this machine")
 		}
-		line("    capture: 5s # requorum serve stores every change within this time")
+		line("    capture: 5s # while requorum serve runs, it saves each write within this time")
 	}
 	if !d.isForRepair {
 		line("    retention: {hourly: 48, daily: 14, weekly: 8}")
@@ -272,6 +272,9 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 		default:
 			line("    %s    service: # etcd was started by hand; a restore starts and stops it like this", comment)
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
+			if strings.Contains(s.Stop, "$$") {
+				line("    %s      # pgrep finds only this etcd. In this file, $$$$ stands for the shell's $$.", comment)
+			}
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))
 		}

@@ -96,7 +96,11 @@ func (w *Writer) describeSource(p restore.Plan) string {
 		what, facts = what+" of "+Moment(s.Time, w.Now), []string{Ago(s.Time, w.Now)}
 	}
 	if p.Prepared != nil {
-		facts = append(facts, Keys(p.Prepared.Keys))
+		keys := Keys(p.Prepared.Keys)
+		if s.Captured > 0 && !s.Past {
+			keys += " in all"
+		}
+		facts = append(facts, keys)
 	}
 	if p.Elsewhere != "" {
 		facts = append(facts, "a copy of "+p.Elsewhere)

@@ -21,7 +21,7 @@ func explainNotes(a *cli.App, rows []listed) {
 	if slices.ContainsFunc(rows, func(r listed) bool { return old[r.Line] }) {
 		a.PrintNote(`"old history": from before the last restore or rebuild, and still restorable`)
 		if slices.ContainsFunc(rows, func(r listed) bool { return r.Current && r.Revision >= catalog.RestoreRaise }) {
-			a.PrintNote("the revisions jump, because a restore raises the revision by a billion")
+			a.PrintNote("the revisions jump, because a restore raises the revision by about a billion")
 		}
 	}
 
@@ -55,8 +55,8 @@ func explainExpiring(a *cli.App, rows []listed) {
 	if last != first {
 		when = "between " + first + " and " + last
 	}
-	a.PrintNote(`"expiring": the retention rules no longer need it, so it will be deleted %s. `+
-		`To prevent that, run "requorum keep ID"`, when)
+	a.PrintNote(`"expiring": a newer backup takes its place in the retention. After a grace period, `+
+		`it will be deleted %s. To prevent that, run "requorum keep ID"`, when)
 }
 
 // noteDamage prints the damaged copies of backups that another store still has.

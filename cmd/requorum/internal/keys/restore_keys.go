@@ -44,7 +44,7 @@ func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 creates missing keys; --overwrite also resets changed ones.
 
 A single deleted KEY gets the value that it had before its deletion. With --prefix, --all-keys, --overwrite or
---exact, the values come from the newest backup, without the changes saved since. Use --at for any other moment.
+--exact, give --at with a time just before the mistake. Without --at, the values come from the newest backup.
 
 It skips keys with a lease, Patroni's keys (except its "config" key), and keys that somebody changes meanwhile. It
 also skips keys whose past value is uncertain, and then exits with 3.

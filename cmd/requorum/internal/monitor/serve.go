@@ -44,7 +44,7 @@ page, metrics and a JSON API.
 After init, it needs no flags. The schedule is schedules.snapshot in the configuration file. SIGHUP reloads that file;
 if it is invalid, you get an alert, and the old settings stay.
 
-Without a configuration, give --store and --schedule. Old backups are then deleted only if you give --keep.
+Without a configuration, give --store; --schedule sets the times. Old backups are then deleted only if you give --keep.
 
 SIGTERM or Ctrl-C stops it, with exit code 0. It waits up to a minute for running work (setting: serve.grace).`,
 		Example: "  requorum serve --store /backups --schedule @hourly --keep hourly=48,daily=14",

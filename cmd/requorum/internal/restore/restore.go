@@ -32,11 +32,12 @@ as DIR.before-RUN. To undo a restore, run "requorum rollback".
 If the plan has a risk that you could avoid, such as replacing a healthy cluster, it refuses with exit code 14. It then
 names the flag that accepts that risk. After an interruption, repeat the same command.
 
-With --data-dir, it needs no configuration, root or SSH. You stop and start etcd yourself, it asks nothing, and
-CLUSTER is optional:
-  requorum restore --store URL --data-dir DIR [--at '10m ago']
+With --data-dir, it needs no configuration, root or SSH, and CLUSTER is optional. You stop and start etcd yourself:
+  1. requorum restore --store URL --data-dir DIR [--at '10m ago']
+  2. Start etcd.
+  3. Run the command that step 1 has printed, which verifies the restore.
 
-With several members or with Patroni, run that command on one host only. It prints what to run on each host.`,
+With several members or with Patroni, run step 1 on one host only. It prints what to run on each host.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
 				return cli.Usage("to restore backup %s: %s", args[1], env.Mention("restore", args[0], "--at", args[1]))

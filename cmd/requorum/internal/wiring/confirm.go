@@ -15,7 +15,7 @@ import (
 // a typing mistake, but not after an empty line or a no.
 func (t *Target) AskName(ctx context.Context) (bool, error) {
 	for range 3 {
-		answer, err := t.Ask(ctx, "Type the cluster's name ("+t.Cluster.Name+") to continue: ")
+		answer, err := t.Ask(ctx, fmt.Sprintf("Type the cluster's name, %q, to continue: ", t.Cluster.Name))
 		switch {
 		case err != nil:
 			return false, err
