@@ -25,7 +25,7 @@ func (s *site) ask(args string) (answer func() command.Result) {
 	begun := command.Start(s.t, command.Options{Dir: s.dir, Env: append(s.env, "TERM=dumb")}, "sh", "-c", fmt.Sprintf(
 		`(for i in $(seq 1200); do [ -e answer ] && break; sleep 0.1; done; echo dcs) | `+
 			`script -qec "exec %s %s" /dev/null`, program, args))
-	begun.WaitStdout(s.t, "Type dcs to continue")
+	begun.WaitStdout(s.t, `"dcs", to continue`)
 	return func() command.Result {
 		s.file("answer", "")
 		return begun.Wait(s.t)

@@ -138,8 +138,8 @@ func TestInitQuestions(t *testing.T) {
 		fmt.Sprintf(`printf '%%s\n' '%s' n | `+
 			`script -qec "stty cols 120 rows 40; exec %s -c new.yaml init dcs --endpoints %s %s" /dev/null`,
 			bucket, program, s.endpoints[0], "--spool-dir spool --allow-tmpfs-spool")).Wait(t).
-		Exits(t, command.ExitPartly, "Where to store backups?", "Encrypt backups", "the Patroni scope main with 2 nodes",
-			"\nDirectory or s3://", "etcd's secrets. [Y/n]",
+		Exits(t, command.ExitPartly, "Where to store backups?", "all secrets in etcd", "the Patroni scope main with 2 nodes",
+			"\nDirectory or s3://", "with a new key? [Y/n]",
 			"not encrypted", "--signer ed25519:", "a restore would not work") // no Patroni answers
 	written := string(read(t, filepath.Join(s.dir, "new.yaml")))
 	for _, want := range []string{"{s3: {bucket: " + s.bucket + ", prefix: first, ", "path_style: true",

@@ -90,7 +90,7 @@ func TestReadme(t *testing.T) {
 	setUp = regexp.MustCompile(`'s3://[^']*'`).ReplaceAllString(setUp, "backups --spool-dir spool --allow-tmpfs-spool")
 	shown, home := runInTerminal(t, fmt.Sprintf("readme_init() {\n%s\n}\nreadme_repair() {\n%s}\n%s", setUp, repair,
 		read(t, "testdata/readme.sh")), "etcd")
-	steps := []string{`\$ requorum repair\n`, `Restore etcd from `, `Type etcd to continue`,
+	steps := []string{`\$ requorum repair\n`, `Restore cluster "etcd" from `, `"etcd", to continue`,
 		`ok  etcd is healthy`, `etcd is repaired`}
 	shows(t, shown, append(steps, `\nafter-the-backup\n`)...)
 	if *update && !t.Failed() {

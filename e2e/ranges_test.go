@@ -55,8 +55,8 @@ func TestCompactedRevisions(t *testing.T) {
 	}
 	want := []span{{"dcs", "exact", 1, first.Revision}, {"dcs", "gap", first.Revision + 1, compacted - 1},
 		{"dcs", "exact", compacted, second.Revision}}
-	s.run("list", "dcs").Exits(t, command.ExitOK, fmt.Sprint("every revision from 1 to ", first.Revision),
-		fmt.Sprintf("every revision from %d to %d", compacted, second.Revision), "and the gaps")
+	s.run("list", "dcs").Exits(t, command.ExitOK, fmt.Sprint("any revision from 1 to ", first.Revision),
+		fmt.Sprintf("any revision from %d to %d", compacted, second.Revision), "and the gaps")
 	s.run("list", "--ranges").Exits(t, command.ExitOK, fmt.Sprintf("gap    %d-%d", want[1].First, want[1].Last))
 	api := s.serveAPI()
 	until(t, "the ranges on the page", func() bool {

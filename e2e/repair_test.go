@@ -86,7 +86,7 @@ func TestRepairAfterEtcdHasReturned(t *testing.T) {
 	keyboard, terminal := command.OpenTerminal(t)
 	repair := command.Start(t, command.Options{Dir: s.dir, Env: s.env}, "sh", "-c", `exec "$@" <"$0"`, terminal,
 		s.program, "repair")
-	until(t, "the question", func() bool { return strings.Contains(repair.Stderr.String(), "Type dcs to continue") })
+	until(t, "the question", func() bool { return strings.Contains(repair.Stderr.String(), `"dcs", to continue`) })
 	s.Members[0].Start(t)
 	s.WaitHealthy(t)
 	if _, err := keyboard.WriteString("dcs\n"); err != nil {
@@ -123,7 +123,7 @@ func TestRepairWithoutTheDatabaseFile(t *testing.T) {
 	want = loseDatabase()
 	s.run("repair", "--yes").Exits(t, command.ExitVerify, "--from survivor:etcd1")
 	r := s.run("repair", "--yes", "--from", "survivor:etcd1").Exits(t, command.ExitOK, "and its raft log",
-		"Repair: restore; this rebuilds the cluster from the disk of etcd1")
+		"Restore dcs from the disk of etcd1")
 	etcdtest.MustEqual(t, want, s.rows())
 	if text := r.String(); strings.Contains(text, "could be read") || strings.Contains(text, "cannot be read") {
 		t.Errorf("the log that was applied is called unreadable: %s", r)

@@ -74,7 +74,7 @@ func TestRestoreKeysIsUndone(t *testing.T) {
 		t.Errorf("JSON has %+v", out)
 	}
 
-	s.run("list", "dcs").Exits(t, command.ExitOK, "saved until",
+	s.run("list", "dcs").Exits(t, command.ExitOK, "kept until",
 		id+" is a safety copy: state of 6 keys before restore-keys",
 		"1 backup and 5 safety copies of dcs")
 	s.run("get", "dcs", "/app/02", "--at", id).Exits(t, command.ExitOK, "the only copy", "ONLY the keys")

@@ -60,7 +60,7 @@ func TestScreensOfServe(t *testing.T) {
 
 	r.unrecorded("requorum backup --store plain --endpoints $ETCD $SPOOL", command.ExitOK)
 	r.showUntil("requorum serve --store plain --endpoints $ETCD --schedule @yearly --listen 127.0.0.1:0 $SPOOL",
-		"changes are captured")
+		"saving every change")
 	r.compare()
 }
 

@@ -64,7 +64,7 @@ func TestQuestion(t *testing.T) {
 			fmt.Sprintf(`echo %s | script -qec "stty cols 120 rows 40; exec %s restore dcs" /dev/null`,
 				line, program)).Wait(t)
 	}
-	answer("yes").Exits(t, command.ExitError, b.ID, "Type dcs to continue", `"yes" is not the name of the cluster`,
+	answer("yes").Exits(t, command.ExitError, b.ID, `"dcs", to continue`, `"yes" is not the name of the cluster`,
 		"not confirmed")
 	if s.Members[0].Running() {
 		t.Error("a restore that was not confirmed started a member")

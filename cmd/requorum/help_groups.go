@@ -23,13 +23,13 @@ const onRequest = "If an error message asks for them"
 var ownFlagGroups = map[string][]flagGroup{
 	"requorum backup": {
 		{"Flags", []string{"store", "endpoints", "path", "plan", "prove", "from-file"}},
-		{onRequest, []string{"replace-line", "unencrypted"}},
+		{onRequest, []string{"unencrypted"}},
 	},
 	"requorum restore": {
 		{"Flags", []string{"plan", "at", "before", "from", "yes"}},
 		{"Without a configuration", []string{"store", "data-dir", "decision", "endpoints", "path", "name", "wal-dir",
 			"initial-advertise-peer-urls", "initial-cluster", "initial-cluster-token"}},
-		{"If machines are missing", []string{"gone", "without", "fenced"}},
+		{"If machines are missing", []string{"without", "fenced", "gone"}},
 		{onRequest, []string{"replace-healthy", "other-cluster", "allow-unsigned", "keep-leased", "drop-leased",
 			"set-password"}},
 		{"After an interruption", []string{"resume", "take-over"}},

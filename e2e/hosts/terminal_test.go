@@ -15,7 +15,8 @@ func (h *debian) login(t testing.TB, env ...string) command.Options {
 		"env", "-i", "HOME=/root", "PATH=/usr/local/bin:/usr/sbin:/usr/bin"}, env...)}
 }
 
-var question = regexp.MustCompile(`Type (\w+) to continue: |(?:Is it true that )?(.*?)[?.] \[yes/no\] `)
+var question = regexp.MustCompile(
+	`Type (?:the cluster's name, ")?(\w+)(?:",)? to continue: |(?:Is it true that )?(.*?)[?.] \[yes/no\] `)
 
 // converse runs a command on a terminal. It types the name of the cluster, and confirms the conditions that are true.
 func converse(t testing.TB, o command.Options, isTrue func(condition string) bool, args ...string) command.Result {

@@ -67,7 +67,7 @@ func TestRepairAfterAMachineDiedDuringARestore(t *testing.T) {
 	s.all[2].cut(t)
 
 	s.requorum("repair").Exits(t, command.ExitPartly, "nothing answers on h3", "old data on 2 members",
-		"new data on 2 members")
+		"data restored on 2 members")
 	if lost := s.countLost(); lost > 0 {
 		t.Errorf("%d acknowledged writes are lost", lost)
 	}

@@ -194,7 +194,7 @@ func (s *site) reach(c *call) bool {
 			c.process.Signal(s.t, syscall.SIGSTOP)
 			return true
 		}
-		if exists(s.dir+"/barrier-reached") || strings.Contains(c.process.Stderr.String(), "Type dcs to continue") {
+		if exists(s.dir+"/barrier-reached") || strings.Contains(c.process.Stderr.String(), `"dcs", to continue`) {
 			return true
 		}
 	}

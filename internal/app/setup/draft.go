@@ -131,7 +131,7 @@ func (d Draft) clusterText(stores []string) string {
 		line("    schedules: {snapshot: \"@hourly\"} # as in the crontab; cron does not read this")
 		line("    objectives: {rpo: 90m} # requorum check reports an older backup")
 	case !d.isForRepair:
-		line("    schedules: # in UTC, for requorum serve")
+		line("    schedules: # as in a crontab, in UTC, for requorum serve")
 		line("      snapshot: \"@hourly\"\n      verify: \"@daily\"")
 		if len(d.Recipients) == 0 || d.IdentityFile != "" { // a drill decrypts a backup
 			line("      drill: \"@weekly\" # rehearses a restore on this machine")
@@ -273,7 +273,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s    service: # etcd was started by hand; a restore starts and stops it like this", comment)
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
 			if strings.Contains(s.Stop, "$$") {
-				line("    %s      # pgrep finds only this etcd. In this file, $$$$ stands for the shell's $$.", comment)
+				line("    %s      # The pattern matches only this etcd. $$ is an escaped $, as in a Makefile.", comment)
 			}
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))

@@ -183,11 +183,11 @@ func (s *Service) reportAlert(a Alert) {
 	switch isOpen := level == slog.LevelWarn; {
 	case isOpen && a.First != "":
 		fields = append(fields, slog.String("first", a.First),
-			onscreen.Say("%s. First: %s (alert %s)", a.What, a.First, a.Name))
+			onscreen.Say("%s. First: %s [alert: %s]", a.What, a.First, a.Name))
 	case isOpen:
-		fields = append(fields, onscreen.Say("%s (alert %s)", a.What, a.Name))
+		fields = append(fields, onscreen.Say("%s [alert: %s]", a.What, a.Name))
 	default:
-		fields = append(fields, onscreen.Say("alert %s: the %s", a.Name, text))
+		fields = append(fields, onscreen.Say("the %s [alert: %s]", text, a.Name))
 	}
 	s.o.Log.LogAttrs(context.Background(), level, text, fields...)
 }

@@ -231,7 +231,7 @@ func (k *Tracker) past() []Finding {
 	}
 	if k.rebuiltWhat != "" {
 		out = append(out, NewFinding(problem.Warning, Rebuilt,
-			k.rebuiltWhat+": it was rebuilt, or another one answers", "").
+			k.rebuiltWhat+": etcd was restored or rebuilt, or a different cluster answers", "").
 			Offering(advice.Run("repair", k.name).OnlyIf("no one has restored it").Noting("compares it with the backups")))
 	}
 	return out

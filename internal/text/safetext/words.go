@@ -54,10 +54,10 @@ var stepTitles = map[string]string{
 // Step returns what the step of a drill with this stored name does, in a few words. An unknown name is returned as is.
 func Step(name string) string { return cmp.Or(stepTitles[name], name) }
 
-// Cluster returns the name of a cluster for a sentence. Only the name that nobody has chosen needs an explanation.
+// Cluster returns the name of a cluster for a sentence. The names that requorum chooses itself read as other words.
 func Cluster(name string) string {
-	if name == "default" {
-		return `cluster "default"`
+	if name == "default" || name == "etcd" {
+		return `cluster "` + name + `"`
 	}
 	return name
 }

@@ -50,9 +50,8 @@ snapshot. The snapshot must come from this cluster, and be newer than the last b
 	from.AddSpool(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&f.File, "from-file", "", "store the snapshot in `FILE` instead of taking one")
-	flags.StringVar(&f.ReplaceLine, "replace-line", "",
-		"with --from-file, after another tool has restored etcd: begin a new line (series) of backups in place of the "+
-			"line `ID`. The old backups stay")
+	flags.StringVar(&f.ReplaceLine, "replace-line", "", "")
+	flags.Lookup("replace-line").Hidden = true // only the refusal of a file knows the value, and prints the command
 	flags.BoolVar(&f.Prove, "prove", false, "also compare the snapshot's hash with that of a running follower")
 	flags.BoolVar(&f.Held, "refuse-held", false, "for cron: refuse to back up while a restore is unfinished")
 	flags.BoolVar(&f.Unencrypted, "unencrypted", false, "store it unencrypted although earlier backups are encrypted")

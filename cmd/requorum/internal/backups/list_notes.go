@@ -55,8 +55,8 @@ func explainExpiring(a *cli.App, rows []listed) {
 	if last != first {
 		when = "between " + first + " and " + last
 	}
-	a.PrintNote(`"expiring": a newer backup takes its place in the retention. After a grace period, `+
-		`it will be deleted %s. To prevent that, run "requorum keep ID"`, when)
+	a.PrintNote(`"expiring": not needed, because newer backups are kept; it will be deleted %s, `+
+		`unless you run "requorum keep ID"`, when)
 }
 
 // noteDamage prints the damaged copies of backups that another store still has.

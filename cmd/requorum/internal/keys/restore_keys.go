@@ -43,8 +43,10 @@ func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 		Long: `Compares keys of a past state with the running cluster, shows what it would write, asks, and writes. It
 creates missing keys; --overwrite also resets changed ones.
 
-A single deleted KEY gets the value that it had before its deletion. With --prefix, --all-keys, --overwrite or
---exact, give --at with a time just before the mistake. Without --at, the values come from the newest backup.
+One deleted KEY needs no --at: it gets its last value.
+
+With --prefix, --all-keys, --overwrite or --exact, give --at with a time just before the mistake. Otherwise these flags
+use the newest backup.
 
 It skips keys with a lease, Patroni's keys (except its "config" key), and keys that somebody changes meanwhile. It
 also skips keys whose past value is uncertain, and then exits with 3.

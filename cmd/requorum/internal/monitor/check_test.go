@@ -21,7 +21,7 @@ func TestDefaultOutputOfCheck(t *testing.T) {
 	var out strings.Builder
 	a := &cli.App{Streams: cli.Streams{Out: &out}}
 	showCheck(a, c, false)
-	const want = `; not seen: two disks
+	const want = `; not checked: two disks
 FIRST: copy it
 critical: lost
   try: requorum repair dcs

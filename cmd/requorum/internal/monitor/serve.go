@@ -54,8 +54,8 @@ SIGTERM or Ctrl-C stops it, with exit code 0. It waits up to a minute for runnin
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.listen, "listen", "", "`ADDR` for metrics and the API (default serve.listen of the "+
-		"configuration)")
+	flags.StringVar(&f.listen, "listen", "",
+		"`ADDR` for metrics and the API (default: serve.listen, or 127.0.0.1:9379)")
 	flags.StringVar(&f.logFormat, "log-format", "text", "`FORMAT` of the log on stderr: text or json")
 	flags.StringArrayVar(&f.from.Schedules, "schedule", nil,
 		"with --store: `WHEN` to back up, as in a crontab, in UTC; may be repeated (default "+defaultSchedule+")")

@@ -78,7 +78,7 @@ After an interruption, repeat the same command.`,
 	flags.StringArrayVar(&f.answers.Fenced, "fenced", nil,
 		"the old machine of member `NAME` stays off, and a new one has its place; may be repeated")
 	flags.StringArrayVar(&f.answers.GivenUp, "accept-unverified", nil,
-		"give up the rows that only the lost nodes of the Patroni `SCOPE` had; may be repeated")
+		"accept the loss of PostgreSQL data that only the lost nodes of Patroni cluster `SCOPE` had; may be repeated")
 	flags.StringArrayVar(&f.successors, "successor", nil,
 		"with a recovered configuration: `OLD=[NAME@]ADDRESS` of the new machine for member OLD; may be repeated")
 	wiring.AddDataDir(flags, &f.dataDir)

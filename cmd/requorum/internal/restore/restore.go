@@ -35,7 +35,7 @@ names the flag that accepts that risk. After an interruption, repeat the same co
 With --data-dir, it needs no configuration, root or SSH, and CLUSTER is optional. You stop and start etcd yourself:
   1. requorum restore --store URL --data-dir DIR [--at '10m ago']
   2. Start etcd.
-  3. Run the command that step 1 has printed, which verifies the restore.
+  3. Run the command that step 1 printed, which verifies the restore.
 
 With several members or with Patroni, run step 1 on one host only. It prints what to run on each host.`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -66,7 +66,7 @@ With several members or with Patroni, run step 1 on one host only. It prints wha
 	flags.StringVar(&f.Before, "before", "", "go back to just before the last change of `KEY`")
 	flags.StringVar(&f.From, "from", "",
 		"`SOURCE` of the data: store, store:NAME, file:PATH, or survivor:MEMBER for a member's disk. "+
-			"By default, it is the backups; after a loss of quorum, a disk with newer data is preferred")
+			"Default: the backups. If the quorum is lost and a member's disk has newer data, that disk is used")
 	cli.AddPlan(cmd, &f.Plan, "show what would be done and change nothing")
 	flags.BoolVar(&f.Resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.ReplaceHealthy, "replace-healthy", "",

@@ -47,7 +47,8 @@ func (f *scopeFlags) add(flags *pflag.FlagSet) {
 
 func (f *scopeFlags) addAcceptUnverified(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.AcceptUnverified, "accept-unverified", nil,
-		"give up the nodes of the Patroni `SCOPE` that do not answer, and their rows; may be repeated")
+		"accept the loss of PostgreSQL data that only the unreachable nodes of Patroni cluster `SCOPE` have; "+
+			"may be repeated")
 }
 
 func (f *scopeFlags) validate() error {

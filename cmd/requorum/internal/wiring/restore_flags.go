@@ -56,9 +56,9 @@ func (f *RestoreFlags) Add(cmd *cobra.Command) {
 	flags.StringVar(&f.Members, "members", "",
 		"with --as: `FILE` that lists the new members, as in a configuration")
 	flags.StringArrayVar(&f.Without, "without", nil,
-		"member `NAME` is unreachable for now: continue without it; may be repeated")
+		"member `NAME` is unreachable, and may return: continue without it; may be repeated")
 	flags.StringArrayVar(&f.Fenced, "fenced", nil,
-		"you promise that the old member `NAME` is powered off and stays off; may be repeated")
+		"promise that the old machine of member `NAME` stays off, as after its replacement; may be repeated")
 	flags.StringVar(&f.targetVersion, "target-version", "",
 		"`VERSION` of the etcd servers that will start, such as 3.5.35 (default: detected)")
 	f.scopeFlags.add(flags)
