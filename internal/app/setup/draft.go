@@ -273,7 +273,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s    service: # etcd was started by hand; a restore starts and stops it like this", comment)
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
 			if strings.Contains(s.Stop, "$$") {
-				line("    %s      # The pattern matches only this etcd. $$ is an escaped $, as in a Makefile.", comment)
+				line("    %s      # These match only this etcd, and need no editing. The shell gets $$$$ as $$.", comment)
 			}
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))

@@ -41,7 +41,7 @@ func (t Target) addFreeSpace(ctx context.Context, c *Result) {
 	if len(unseen) == 0 {
 		return
 	}
-	next := "only a configuration file can name the data dirs"
+	next := "that needs a configuration file"
 	if t.Distribution != "" {
 		next = string(t.Distribution) + " manages the machines"
 	} else if t.Restorer != nil {

@@ -55,8 +55,7 @@ func explainExpiring(a *cli.App, rows []listed) {
 	if last != first {
 		when = "between " + first + " and " + last
 	}
-	a.PrintNote(`"expiring": not needed, because newer backups are kept; it will be deleted %s, `+
-		`unless you run "requorum keep ID"`, when)
+	a.PrintNote(`"expiring": will be deleted %s, to thin out older backups; "requorum keep ID" prevents that`, when)
 }
 
 // noteDamage prints the damaged copies of backups that another store still has.

@@ -45,8 +45,8 @@ creates missing keys; --overwrite also resets changed ones.
 
 One deleted KEY needs no --at: it gets its last value.
 
-With --prefix, --all-keys, --overwrite or --exact, give --at with a time just before the mistake. Otherwise these flags
-use the newest backup.
+With --prefix, --all-keys, --overwrite or --exact, give --at with a time just before the mistake. If you leave out --at,
+these flags use the newest backup.
 
 It skips keys with a lease, Patroni's keys (except its "config" key), and keys that somebody changes meanwhile. It
 also skips keys whose past value is uncertain, and then exits with 3.

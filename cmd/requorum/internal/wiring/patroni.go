@@ -38,11 +38,11 @@ type scopeFlags struct {
 
 func (f *scopeFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.patroniSync, "patroni-sync", "",
-		"what becomes of the sync keys of Patroni scopes that are not configured: `remove|keep`")
+		"what to do with the sync keys of Patroni clusters that requorum's configuration lacks: `remove|keep`")
 	flags.StringArrayVar(&f.patroniConfig, "patroni-config", nil,
 		"`SCOPE=FILE` with the settings of a Patroni scope, such as a node's patroni.dynamic.json; may be repeated")
 	flags.BoolVar(&f.openPaused, "open-paused", false,
-		"pause Patroni scopes that are not configured, until patronictl resume")
+		"leave Patroni clusters paused if requorum's configuration lacks them; patronictl resume ends the pause")
 }
 
 func (f *scopeFlags) addAcceptUnverified(flags *pflag.FlagSet) {

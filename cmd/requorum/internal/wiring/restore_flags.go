@@ -58,7 +58,7 @@ func (f *RestoreFlags) Add(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.Without, "without", nil,
 		"member `NAME` is unreachable, and may return: continue without it; may be repeated")
 	flags.StringArrayVar(&f.Fenced, "fenced", nil,
-		"promise that the old machine of member `NAME` stays off, as after its replacement; may be repeated")
+		"you have replaced the machine of member `NAME`, and guarantee that the old one stays off; may be repeated")
 	flags.StringVar(&f.targetVersion, "target-version", "",
 		"`VERSION` of the etcd servers that will start, such as 3.5.35 (default: detected)")
 	f.scopeFlags.add(flags)
