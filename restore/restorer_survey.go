@@ -315,7 +315,7 @@ func (s *survey) addAgents(p *preparedFile) {
 	}
 	if !isAnyAsked {
 		s.add(readiness.Clients, readiness.Finding{Check: readiness.AgentsCheck, State: readiness.Note,
-			What: "only a real restore shows whether they come back"})
+			What: "only a real restore shows whether applications reconnect"})
 	}
 	if isAnyElector {
 		s.noteEmptyStarts()

@@ -36,8 +36,8 @@ Without a configuration, give --store DIR or --store s3://BUCKET:
   requorum restore --store DIR --data-dir /var/lib/etcd
   requorum restore-keys default KEY --store DIR --endpoints HOST:2379
 
-CLUSTER is requorum's name for your cluster, which list shows. Unless you
-choose one, it is "etcd" after init, and "default" without a configuration.
+CLUSTER is a name for your cluster, as "requorum list" shows it.
+init calls it "etcd". Without a configuration, it is "default".
 Add --plan to change nothing, -v for every step, or -o json for scripts.
 
 More:

@@ -273,7 +273,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s    service: # etcd was started by hand; a restore starts and stops it like this", comment)
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
 			if strings.Contains(s.Stop, "$$") {
-				line("    %s      # These match only this etcd, and need no editing. The shell gets $$$$ as $$.", comment)
+				line("    %s      # stop and status find this etcd by its data dir. In this file, $$ stands for one $.", comment)
 			}
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))

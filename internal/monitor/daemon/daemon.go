@@ -186,6 +186,8 @@ func (s *Service) reportAlert(a Alert) {
 			onscreen.Say("%s. First: %s [alert: %s]", a.What, a.First, a.Name))
 	case isOpen:
 		fields = append(fields, onscreen.Say("%s [alert: %s]", a.What, a.Name))
+	case a.Over && !a.Unseen:
+		fields = append(fields, onscreen.Say("the alert %s is resolved", a.Name))
 	default:
 		fields = append(fields, onscreen.Say("the %s [alert: %s]", text, a.Name))
 	}

@@ -33,7 +33,7 @@ func NewExpireCommand(env *wiring.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:         "expire [CLUSTER]",
 		SuggestFor:  []string{"prune", "forget", "gc"},
-		Short:       "Delete old backups, as the retention asks",
+		Short:       "Delete old backups, by the retention rules",
 		Annotations: map[string]string{cli.ForCron: "yes"},
 		Long: `Marks the backups that the cluster's retention does not keep, and deletes those that were marked
 retention.delete_after ago, in each store by itself. "requorum list" shows the date, and "requorum keep"

@@ -55,7 +55,8 @@ func explainExpiring(a *cli.App, rows []listed) {
 	if last != first {
 		when = "between " + first + " and " + last
 	}
-	a.PrintNote(`"expiring": will be deleted %s, to thin out older backups; "requorum keep ID" prevents that`, when)
+	a.PrintNote(`"expiring": will be deleted %s, unless you run "requorum keep ID"`, when)
+	a.PrintNote("  (retention keeps the newest backups, one for each period, and those that saved changes depend on)")
 }
 
 // noteDamage prints the damaged copies of backups that another store still has.

@@ -43,10 +43,7 @@ func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 		Long: `Compares keys of a past state with the running cluster, shows what it would write, asks, and writes. It
 creates missing keys; --overwrite also resets changed ones.
 
-One deleted KEY needs no --at: it gets its last value.
-
-With --prefix, --all-keys, --overwrite or --exact, give --at with a time just before the mistake. If you leave out --at,
-these flags use the newest backup.
+A deleted KEY gets its last value. To put back many keys, give --prefix, and --at with a time before the mistake.
 
 It skips keys with a lease, Patroni's keys (except its "config" key), and keys that somebody changes meanwhile. It
 also skips keys whose past value is uncertain, and then exits with 3.
@@ -85,11 +82,11 @@ the writes. After an interruption, repeat the same command.`,
 	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
 	wiring.AddAt(cmd, &f.At)
-	flags.Lookup("at").Usage = "`WHEN` the keys had the wanted values: a revision, a moment such as \"2h ago\", " +
-		"or a backup ID"
+	flags.Lookup("at").Usage = "`WHEN` the keys had the wanted values: a revision, a moment such as \"2h ago\", or a backup ID "+
+			"(default with --prefix, --all-keys, --overwrite or --exact: the newest backup)"
 	flags.BoolVar(&f.Overwrite, "overwrite", false, "also reset keys whose value has changed")
 	flags.BoolVar(&f.Exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")
-	flags.StringVar(&f.undo, "undo", "", "undo an earlier restore-keys, which has printed this `ID`")
+	flags.StringVar(&f.undo, "undo", "", "undo the restore-keys run that printed this `ID`")
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept keys from a backup of another cluster")
 	flags.BoolVar(&f.IgnoreQuota, "ignore-quota", false, "write the keys even if they could fill etcd's quota")
 	cli.AddPlan(cmd, &f.dryRun, "only show what would be written")

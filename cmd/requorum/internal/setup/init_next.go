@@ -41,7 +41,7 @@ func (e ending) nextSteps(a *cli.App) []nextStep {
 	case e.flags.cron:
 		return append(steps, nextStep{"crontab -e", "add these lines:"})
 	case !e.Service:
-		return append(steps, nextStep{program + "serve", "backs up every hour; run it as a service"})
+		return append(steps, nextStep{program + "serve", "backs up every hour, and saves the writes in between"})
 	case e.Restore && !e.hasTriedTimer:
 		return append(steps, nextStep{program + "init " + e.Cluster + " --daily-check",
 			"check daily whether a restore would work"})
@@ -67,7 +67,7 @@ func (e ending) describeRestore(a *cli.App) string {
 			"sudo: `ssh-copy-id` installs your key, and --ssh-user names the user.", program, e.Cluster, withKey,
 			a.ConfigFile, repeatInit(a, e.Cluster, e.flags))
 	case e.isReady:
-		return fmt.Sprintf("In an outage, `%srepair %s` restores the cluster from this machine.%s", program, e.Cluster,
+		return fmt.Sprintf("In an outage, run `%srepair %s` on this machine.%s", program, e.Cluster,
 			withKey)
 	}
 	return ""
