@@ -17,7 +17,7 @@ In an outage:
   repair        Find the cause, and apply the remedy that loses least
   restore       Rebuild the whole cluster from a backup; --at chooses a time
   rollback      Undo a restore
-  restore-keys  Put deleted keys back (for Kubernetes: kube undelete)
+  restore-keys  Put deleted keys back (Kubernetes: requorum kube undelete)
 
 Every day:
   check         Show the status of etcd, its clients and the backups

@@ -270,11 +270,8 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s    service: %s", comment,
 				inlineMap("systemd", s.Systemd, "static_pod", s.StaticPod, "docker", s.Docker))
 		default:
-			line("    %s    service: # etcd was started by hand; a restore starts and stops it like this", comment)
+			line("    %s    service: # etcd was started by hand; a restore uses these commands, which need no editing", comment)
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
-			if strings.Contains(s.Stop, "$$") {
-				line("    %s      # stop and status find this etcd by its data dir. In this file, $$ stands for one $.", comment)
-			}
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))
 		}

@@ -98,7 +98,7 @@ func (u *unit) notePlanned(kind Kind, at time.Time) {
 
 	if wait := at.Sub(u.s.o.Now()); kind == Snapshot && wait >= time.Minute {
 		u.s.o.Log.Info("the next backup is planned", "cluster", u.name, "due", at,
-			onscreen.Say("the next backup is in %s", catalog.Age(wait)))
+			onscreen.Say("the next scheduled backup is in %s", catalog.Age(wait)))
 	}
 }
 

@@ -56,7 +56,7 @@ func explainExpiring(a *cli.App, rows []listed) {
 		when = "between " + first + " and " + last
 	}
 	a.PrintNote(`"expiring": will be deleted %s, unless you run "requorum keep ID"`, when)
-	a.PrintNote("  (retention keeps the newest backups, one for each period, and those that saved changes depend on)")
+	a.PrintNote("  Kept: the newest backups; one per hour, day or week; and any backup that is needed for a restore with --at.")
 }
 
 // noteDamage prints the damaged copies of backups that another store still has.

@@ -124,7 +124,7 @@ func noteRanges(ctx context.Context, a *cli.App, repo *repository.Repository, sn
 	exact := slices.DeleteFunc(slices.Clone(ranges), isInexact)
 	shown := exact[max(0, len(exact)-summaryRanges):]
 
-	a.PrintNote("with --at, you can also restore:")
+	a.PrintNote("with restore --at, you can also go back to:")
 	for _, r := range shown {
 		a.PrintNote("  %s", describeRange(r, cli.Now()))
 	}

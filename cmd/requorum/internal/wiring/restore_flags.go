@@ -56,7 +56,7 @@ func (f *RestoreFlags) Add(cmd *cobra.Command) {
 	flags.StringVar(&f.Members, "members", "",
 		"with --as: `FILE` that lists the new members, as in a configuration")
 	flags.StringArrayVar(&f.Without, "without", nil,
-		"member `NAME` is unreachable, and may return: continue without it; may be repeated")
+		"continue without member `NAME`, which is unreachable but might come back; may be repeated")
 	flags.StringArrayVar(&f.Fenced, "fenced", nil,
 		"you have replaced the machine of member `NAME`, and guarantee that the old one stays off; may be repeated")
 	flags.StringVar(&f.targetVersion, "target-version", "",
