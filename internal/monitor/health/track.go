@@ -17,6 +17,9 @@ const window = time.Hour
 // doubtTime is how long a Tracker waits for the stores to show whether a new cluster id is that of a restore.
 const doubtTime = 2 * time.Minute
 
+// askAgainTime is how often a Tracker that reports a new cluster id asks whether a restore was recorded meanwhile.
+const askAgainTime = 30 * time.Second
+
 // sudden are the problems that a single observation raises or ends, because they do not begin or end by chance.
 var sudden = []string{NoSpace, Corrupt, Mixed, Certificate, Leaders, Rebuilt, Unasked}
 
@@ -36,7 +39,9 @@ type Tracker struct {
 	doubted     time.Time // since when the origin of another cluster id is unknown, or zero
 	rebuiltAt   time.Time
 	rebuiltWhat string
-	isRestored  bool // a restore has ended all that the tracker knew, or had missed, of the cluster before
+	isNewID     bool      // rebuiltWhat is about the cluster id
+	askedAt     time.Time // when the origin of a cluster id was last asked for
+	isRestored  bool      // a restore has ended all that the tracker knew, or had missed, of the cluster before
 	revision    int64
 	term        uint64
 	below       int // observations in a row below these
@@ -73,19 +78,28 @@ func (k *Tracker) Maintain(until time.Time) { k.maintenance = until }
 
 // Replace makes a new cluster id in o no problem if isRestored reports that requorum has given it to the cluster.
 // If that is unknown because of an error, the new id is judged by a later observation, at the latest after doubtTime.
+//
+// A restore without hosts is recorded only after etcd has started, so Replace also ends a problem that has begun.
 func (k *Tracker) Replace(o Observation, isRestored func(clusterID string) (bool, error)) {
 	if len(o.ClusterIDs) != 1 {
 		return
 	}
 	doubted := k.doubted
 	k.doubted = time.Time{}
-	if k.clusterID == "" || k.clusterID == o.ClusterIDs[0] {
+
+	hasChanged := k.clusterID != "" && k.clusterID != o.ClusterIDs[0]
+	isReported := k.rebuiltWhat != "" && k.isNewID
+	asksAgain := isReported && o.Time.Sub(k.askedAt) >= askAgainTime
+	if !hasChanged && !asksAgain {
 		return
 	}
+
+	k.askedAt = o.Time
 	switch restored, err := isRestored(o.ClusterIDs[0]); {
 	case restored:
 		k.clusterID, k.leader, k.revision, k.term, k.below = "", "", 0, 0, 0
 		k.changes, k.rebuiltWhat, k.isRestored = nil, "", true
+	case !hasChanged: // the problem stays
 	case err != nil && doubted.IsZero():
 		k.doubted = o.Time
 	case err != nil && o.Time.Sub(doubted) < doubtTime:
@@ -215,7 +229,7 @@ func (k *Tracker) remember(o Observation) {
 		what = fmt.Sprintf("the raft term has fallen from %d to %d", k.term, o.RaftTerm)
 	}
 	if what != "" {
-		k.rebuiltAt, k.rebuiltWhat = o.Time, what
+		k.rebuiltAt, k.rebuiltWhat, k.isNewID = o.Time, what, k.clusterID != id
 		k.revision, k.term, k.below = 0, 0, 0
 	}
 	k.clusterID, k.revision, k.term = id, max(k.revision, o.Revision), max(k.term, o.RaftTerm)

@@ -66,6 +66,38 @@ func TestRestoreEndsRebuilt(t *testing.T) {
 	}
 }
 
+func TestRestoreThatIsRecordedLateEndsRebuilt(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(*Observation)
+		ends   bool
+	}{
+		"a new id":         {change: func(o *Observation) { o.ClusterIDs = []string{"restored"} }, ends: true},
+		"a lower revision": {change: func(o *Observation) { o.Revision = 1 }},
+	} {
+		began, k := time.Now(), NewTracker("dcs", Thresholds{})
+		track(k, three(func(o *Observation) { o.Time, o.Revision = began, 100 }))
+
+		var asked int
+		isOpenAfter := func(since time.Duration, isRecorded bool) bool {
+			o := three(func(o *Observation) { o.Time, o.Revision = began.Add(since), 100 })
+			tc.change(&o)
+			k.Replace(o, func(string) (bool, error) {
+				asked++
+				return isRecorded, nil
+			})
+			return slices.ContainsFunc(track(k, o), func(f Finding) bool { return f.Name == Rebuilt })
+		}
+
+		isOpenAfter(time.Second, false)
+		if !isOpenAfter(2*time.Second, false) || asked > 1 {
+			t.Errorf("%s: the problem is not open, or the stores were asked %d times", name, asked)
+		}
+		if isOpen := isOpenAfter(time.Second+askAgainTime, true); isOpen == tc.ends {
+			t.Errorf("%s: after the record of a restore, open: %t", name, isOpen)
+		}
+	}
+}
+
 func TestQuotaWarningNamesSizes(t *testing.T) {
 	found := judged(three(func(o *Observation) { o.Members[0].QuotaBytes = 1 << 30 }), usual)
 	if len(found) != 1 || !contains(found[0].Advice, "requorum show dcs --sizes") {
