@@ -37,7 +37,7 @@ func TestTwoStores(t *testing.T) {
 	if len(first.Stores) != 2 {
 		t.Errorf("the backup is in %q", first.Stores)
 	}
-	s.run("list", "dcs").Exits(t, command.ExitOK, "main,offsite")
+	s.run("list", "dcs").Exits(t, command.ExitOK, "main and offsite")
 
 	stores("/dev/null/gone")
 	pause(first)

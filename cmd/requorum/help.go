@@ -40,7 +40,7 @@ func formatHelp(a *cli.App, root *cobra.Command) {
 	template, show := root.UsageTemplate()+"{{if not .HasParent}}\n"+exitHelp+"{{end}}", root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		out := cmd.OutOrStdout()
-		width := min(a.HelpWidth(out), safetext.Width) // longer paragraphs are hard to read
+		width := min(cli.HelpWidth(a, out), safetext.Width) // longer paragraphs are hard to read
 
 		lines := strings.Split(softBreak.ReplaceAllString(cmd.Long, "$1 $2"), "\n")
 		for i, line := range lines {

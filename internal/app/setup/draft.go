@@ -60,7 +60,7 @@ func (d Draft) Text() string {
 	if d.isForRepair {
 		line("# Written by requorum repair on %s. The next repair replaces it, unless you edit it.", d.Host)
 	} else {
-		line(released.InitMark+" on %s. docs/reference/configuration.md explains all keys.", d.Host)
+		line(released.InitMark+" on %s. docs/reference/configuration.md explains all settings.", d.Host)
 	}
 	var names []string
 	for i := range d.Stores {
@@ -270,8 +270,11 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s    service: %s", comment,
 				inlineMap("systemd", s.Systemd, "static_pod", s.StaticPod, "docker", s.Docker))
 		default:
-			line("    %s    service: # etcd was started by hand; a restore uses these commands, which need no editing", comment)
+			line("    %s    service: # etcd was started by hand; a restore uses these commands", comment)
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
+			if strings.Contains(s.Stop, "$$") {
+				line("    %s      # The next command stops only the etcd with this data dir ($$ stands for one $).", comment)
+			}
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))
 		}

@@ -53,7 +53,7 @@ snapshot. The snapshot must come from this cluster, and be newer than the last b
 	flags.StringVar(&f.ReplaceLine, "replace-line", "", "")
 	flags.Lookup("replace-line").Hidden = true // only the refusal of a file knows the value, and prints the command
 	flags.BoolVar(&f.Prove, "prove", false, "also compare the snapshot's hash with that of a running follower")
-	flags.BoolVar(&f.Held, "refuse-held", false, "for cron: refuse if backups are on hold, as they are during a restore")
+	flags.BoolVar(&f.Held, "refuse-held", false, "for cron: take no backup while backups are on hold, as during a restore")
 	flags.BoolVar(&f.Unencrypted, "unencrypted", false, "store it unencrypted although earlier backups are encrypted")
 	cli.AddPlan(cmd, &dryRun, "say which member would be asked and where the backup would go")
 	return cmd
@@ -99,7 +99,7 @@ func PrintBackup(a *cli.App, result backup.Result, err error) error {
 		if m.Sealed() {
 			sealed = "encrypted"
 		}
-		fmt.Fprintf(a.Prose(a.Out), "%s: backup %s at revision %d: %s, %s%s, %s\n", a.ClusterLabel(m.Cluster), m.ID,
+		fmt.Fprintf(a.Prose(a.Out), "%s: backup %s at revision %d: %s, %s%s, %s\n", cli.ClusterLabel(a, m.Cluster), m.ID,
 			m.Revision, summary.Keys(m.Keys), catalog.Size(storedBytes(m)), describePlace(a, result.Stores), sealed)
 		return err
 	}
@@ -118,7 +118,7 @@ func describePlace(a *cli.App, stores []string) string {
 	switch {
 	case len(stores) > 1:
 		return " in stores " + setting.Join(stores)
-	case a.NamesOnlyStore():
+	case cli.NamesOnlyStore(a):
 		return ""
 	default:
 		return " in store " + stores[0]

@@ -22,10 +22,10 @@ func NewKeepCommand(env *wiring.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "keep [CLUSTER] ID",
 		Short: "Protect a backup from the retention",
-		Long: `Protects a backup from the retention until you release it. ID is anything that "requorum show" takes. A
-protected backup counts for no rule of the retention. Imported backups are protected anyway.
+		Long: `Protects a backup from deletion until you release it. ID is anything that "requorum show" takes. The backup is
+kept in addition to those that the retention keeps. Imported backups are protected anyway.
 
-After many keys were deleted, the last backup that has them is kept. Release it to confirm the deletion.`,
+If many keys disappear, requorum protects the last backup that has them. If you meant to delete the keys, release it.`,
 		Args: env.ExactArgs("CLUSTER", "ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runKeep(cmd.Context(), env, &from, args[0], args[1], release)

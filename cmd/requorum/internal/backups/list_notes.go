@@ -55,8 +55,8 @@ func explainExpiring(a *cli.App, rows []listed) {
 	if last != first {
 		when = "between " + first + " and " + last
 	}
-	a.PrintNote(`"expiring": will be deleted %s, unless you run "requorum keep ID"`, when)
-	a.PrintNote("  Kept: the newest backups; one per hour, day or week; and any backup that is needed for a restore with --at.")
+	a.PrintNote(`"expiring": not needed by the retention rules; it will be deleted %s, `+
+		`unless you run "requorum keep ID"`, when)
 }
 
 // noteDamage prints the damaged copies of backups that another store still has.

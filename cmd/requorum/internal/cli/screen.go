@@ -24,8 +24,8 @@ func (a *App) Width(to io.Writer) int {
 	return widthOf(to)
 }
 
-// HelpWidth is like Width, but help that goes through a pipe, such as to less, fits the screen of stderr.
-func (a *App) HelpWidth(to io.Writer) int {
+// HelpWidth is like [App.Width], but help that goes through a pipe, such as to less, fits the screen of stderr.
+func HelpWidth(a *App, to io.Writer) int {
 	if screenWidth(to) == 0 {
 		return a.Width(a.Err)
 	}
@@ -38,7 +38,7 @@ func (a *App) IsBriefScreen() bool { return screenWidth(a.Out) > 0 && !a.IsDetai
 
 // ClusterLabel returns the name of a cluster for the beginning of a line. A person could take it for another word, such
 // as etcd or default.
-func (a *App) ClusterLabel(name string) string {
+func ClusterLabel(a *App, name string) string {
 	if a.IsBriefScreen() {
 		return `cluster "` + name + `"`
 	}

@@ -36,7 +36,7 @@ func TestOnlyAScreenShowsItsWords(t *testing.T) {
 		log.Warn("run is left out", onscreen.Say("the %s is left out", "drill"), "reason", "held")
 	}
 
-	if !regexp.MustCompile(`^\S+ warning: dcs: the drill is left out\n$`).MatchString(screen.String()) {
+	if !regexp.MustCompile(`^\S+ \[dcs\] warning: the drill is left out\n$`).MatchString(screen.String()) {
 		t.Errorf("the screen shows:\n%s", &screen)
 	}
 	for _, want := range []string{`"msg":"run starts","cluster":"dcs"}`, `"cluster":"dcs","reason":"held"}`,

@@ -95,7 +95,7 @@ func (a *App) UsesFlags() bool { return a.inherited != nil }
 
 // NamesOnlyStore reports whether a person at a screen has given the only store by --store, and has never seen the name
 // that requorum uses for it.
-func (a *App) NamesOnlyStore() bool {
+func NamesOnlyStore(a *App) bool {
 	stores, _ := a.Flags.GetStringArray("store") // it fails only if the command lacks the flag
 	return a.UsesFlags() && len(stores) == 1 && a.IsBriefScreen()
 }

@@ -82,8 +82,9 @@ the writes. After an interruption, repeat the same command.`,
 	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
 	wiring.AddAt(cmd, &f.At)
-	flags.Lookup("at").Usage = "`WHEN` the keys had the wanted values: a revision, a moment such as \"2h ago\", or a backup ID. "+
-		"Default: for a deleted KEY, its last value. With --prefix, --all-keys, --overwrite or --exact, the newest backup"
+	flags.Lookup("at").Usage = "`WHEN` the keys had the wanted values: a revision, a moment such as \"2h ago\", or a backup ID. " +
+		"The default is just before KEY was deleted. With --prefix, --all-keys, --overwrite or --exact, the default is " +
+		"the newest backup"
 	flags.BoolVar(&f.Overwrite, "overwrite", false, "also reset keys whose value has changed")
 	flags.BoolVar(&f.Exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")
 	flags.StringVar(&f.undo, "undo", "", "undo the restore-keys run that printed this `ID`")

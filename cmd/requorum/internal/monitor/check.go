@@ -199,7 +199,7 @@ func describeBackups(a *cli.App, c *check.Result) string {
 // and also names what was not checked.
 func showVerdict(a *cli.App, c *check.Result, hasTimer bool) {
 	line := fmt.Sprintf("%s: %s: %s, %s, %s", strings.ToUpper(cmp.Or(string(c.Worst()), "ok")),
-		a.ClusterLabel(c.Cluster), check.DescribeMembers(c.Members, c.Serving), describeBackups(a, c),
+		cli.ClusterLabel(a, c.Cluster), check.DescribeMembers(c.Members, c.Serving), describeBackups(a, c),
 		catalog.Count(len(c.Problems), "problem"))
 	if a.IsBriefScreen() {
 		safetext.Linef(a.Prose(a.Out), "%s", line)

@@ -386,7 +386,7 @@ func (r *repairRun) judge(result repair.Result, report repaired) (outcome string
 	case report.OK && len(r.steps) == 0:
 		return "needs no repair: it is healthy", cli.ExitOK
 	case report.OK && !isPartly:
-		return fmt.Sprintf("is repaired, in %.0f s", max(1, report.Seconds-r.AnswerTime().Seconds())), cli.ExitOK
+		return fmt.Sprintf("is repaired, in %.0f s", max(1, report.Seconds-cli.AnswerTime(r.App).Seconds())), cli.ExitOK
 	case result.Verdict() == diagnosis.NotCompared && len(r.checked.Critical()) == 0:
 		return "serves, but it is unknown whether it has all its data: " + r.adviseUncompared(), cli.ExitPartly
 	case r.plan && len(result.Applied) > 0:

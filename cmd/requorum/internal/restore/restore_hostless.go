@@ -42,8 +42,7 @@ func (f *hostlessFlags) add(cmd *cobra.Command) {
 		"with --data-dir: all members, as `NAME=URL,…` (default from the backup)")
 	flags.String("initial-cluster-token", "", "ignored; every restore gets a random `TOKEN`")
 	flags.StringVar(&f.decision, "decision", "",
-		"finish a --data-dir restore once etcd is running. That restore has written its decisions to `FILE`, "+
-			"and printed the command")
+		"for step 3 above, which verifies the restore; step 1 writes the `FILE`")
 
 	f.source.AddCluster(cmd)
 	f.source.NeedsNoEtcd, f.source.Restores = true, true

@@ -233,7 +233,7 @@ func checkReadiness(ctx context.Context, env *wiring.Env, cfg *config.Config,
 		r := t.RestorersReadiness(ctx)
 		t.PreparePatroniMachines(ctx)
 		if results = append(results, r); !env.JSON() && ctx.Err() == nil {
-			safetext.Linef(env.Prose(env.Out), "%s: %s", env.ClusterLabel(cl.Name), r.Verdict())
+			safetext.Linef(env.Prose(env.Out), "%s: %s", cli.ClusterLabel(env.App, cl.Name), r.Verdict())
 			if depth == depthReadiness || r.HasRemarks() || env.IsDetailed() {
 				r.Write(env.Prose(env.Out), t.CompleteAdvice, t.Shorten)
 			}

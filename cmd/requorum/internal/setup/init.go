@@ -46,7 +46,8 @@ If you run it as root, and requorum is installed from its deb or rpm package, it
 and enables the systemd service. It asks before it gives the service the store's credentials and etcd's TLS files. The
 service never gets SSH keys or temporary credentials. init also offers a daily check, as root, that a restore would work.
 
-Exit code 3 means that the service, the daily check or a restore would fail.
+Exit code 3 means that the configuration is written, but that the service, the daily check or a restore would not
+work yet.
 
 If you repeat it, it does only what is left; keys and settings stay. A new name adds a cluster, by default with the
 stores and keys of the first one.`,

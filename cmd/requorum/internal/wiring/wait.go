@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/internal/sys/silence"
 )
@@ -53,7 +54,7 @@ func SayAsking(t *Target) {
 	}
 
 	stores := "store " + strings.Join(t.Cluster.Stores, ", ")
-	if t.NamesOnlyStore() {
+	if cli.NamesOnlyStore(t.App) {
 		stores = "the store"
 	}
 	t.Reporter.Say("Asking %s and %s ...", strings.Join(asked, ", "), stores)
