@@ -71,7 +71,7 @@ func TestDataDirOfOneMember(t *testing.T) {
 			u.run("repair").Exits(t, command.ExitError, "restore prod --data-dir DIR", "has not saved")
 			u.run("restore").Exits(t, command.ExitUsage, "restore prod --data-dir DIR")
 			restored := u.run("restore", "--data-dir", "data").Exits(t, command.ExitOK, "may have newer writes",
-				"into the directory data", "Finish the restore")
+				"into the directory data", "finish the restore")
 			u.run("restore", "--data-dir", "data").Exits(t, command.ExitRefused, "is not empty")
 
 			tool(t, "ln", "-sT", filepath.Join(u.options.Dir, "data"), s.Members[0].DataDir)

@@ -273,7 +273,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s    service: # etcd was started by hand; a restore uses these commands", comment)
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
 			if strings.Contains(s.Stop, "$$") {
-				line("    %s      # The next command stops only the etcd with this data dir ($$ stands for one $).", comment)
+				line("    %s      # Stops only the etcd with this data dir. $$$$ reaches the shell as $$, its PID.", comment)
 			}
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))

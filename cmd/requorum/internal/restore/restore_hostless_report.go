@@ -52,8 +52,8 @@ func (c hostlessCall) showBegun(t *wiring.Target, result hostless.Result) error 
 		c.sayCommand(c.startOfCopy(result))
 	default:
 		c.say("\n%s", describeDataDir(result))
-		c.say("1. Start etcd with that data dir and your usual flags.")
-		c.say("2. Finish the restore with this command, which verifies and records it:")
+		c.say("Next, start etcd with that data dir and your usual flags.")
+		c.say("Then finish the restore with this command, which verifies and records it:")
 		c.sayCommand(out.LastCommand)
 	}
 	return nil
