@@ -27,6 +27,7 @@ var varyingOnScreens = []struct{ pattern, by string }{
 	{`age1\w+`, "KEY"}, {`(?m)^\d\d:\d\d:\d\d`, "TIME"}, {`(?m)^TIME working for .*\n`, ""},
 	{`owned\s+by\s+\S+\.(\nIf etcd runs as another user.*)?`, "owned by USER."},
 	{`(?m)^\[ *\d+\.AGE\]`, "[AGE]"},
+	{`(?m)^TIME \S+ the next scheduled backup .*\n`, ""}, // the capture can begin before or after it
 }
 
 // A recording has the screens of a person at a site, by their commands.
@@ -62,6 +63,14 @@ func TestScreensOfServe(t *testing.T) {
 	r.showUntil("requorum serve --store plain --endpoints $ETCD --schedule @yearly --listen 127.0.0.1:0 $SPOOL",
 		"saving every change")
 	r.compare()
+}
+
+func TestHelpFitsTheScreenBehindAPipe(t *testing.T) {
+	for line := range strings.SplitSeq(newRecording(t).onScreen("requorum help backup | cat", command.ExitOK), "\n") {
+		if utf8.RuneCountInString(line) > screenColumns {
+			t.Errorf("the line does not fit: %s", line)
+		}
+	}
 }
 
 func TestScreensOfDemo(t *testing.T) {
@@ -158,6 +167,7 @@ func (r *recording) recordOutage() {
 	r.show("requorum check --store store --endpoints $ETCD", checkCritical)
 	r.show("requorum restore --data-dir other", command.ExitRefused)
 
+	r.show("requorum repair --plan", command.ExitOK)
 	r.typed("requorum repair --plan 2>&1 | true", command.ExitOK)
 	if traces, _ := filepath.Glob(filepath.Join(r.spool, "hangup-*")); len(traces) > 0 {
 		r.t.Errorf("a plan whose reader has ended left %q", traces)

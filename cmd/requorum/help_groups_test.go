@@ -1,6 +1,7 @@
 package main
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -10,25 +11,33 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 )
 
-func TestRestoreHelpHasGroups(t *testing.T) {
-	root := newRoot(&wiring.Env{App: &cli.App{}})
-	var out strings.Builder
-	root.SetOut(&out)
-	root.SetArgs([]string{"restore", "--help"})
-	if err := root.Execute(); err != nil {
-		t.Fatal(err)
-	}
-	help := out.String()
-	if !strings.Contains(help, "\nFlags:\n      --plan ") || !strings.Contains(help, "\nPatroni:\n      --empty ") {
-		t.Errorf("the flags are not grouped, with the ordinary ones first:\n%s", help)
-	}
-	restore, _, err := root.Find([]string{"restore"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	restore.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if !f.Hidden && !strings.Contains(help, " --"+f.Name+" ") {
-			t.Errorf("the help lacks --%s", f.Name)
+func TestHelpHasGroups(t *testing.T) {
+	for verb, starts := range map[string][]string{
+		"restore":      {"Flags:\n      --plan ", "Patroni:\n      --empty "},
+		"backup":       {"Flags:\n      --store ", "If etcd needs TLS or a login:\n      --ca "},
+		"restore-keys": {"client certificate FILE\n      --cert-key "},
+		"serve":        {"Temporary files:\n      --spool-dir "},
+	} {
+		root := newRoot(&wiring.Env{App: &cli.App{}})
+		var out strings.Builder
+		root.SetOut(&out)
+		root.SetArgs([]string{verb, "--help"})
+		cmd, err := root.ExecuteC()
+		if err != nil {
+			t.Fatal(err)
 		}
-	})
+
+		help := out.String()
+		for _, want := range starts {
+			if !strings.Contains(help, want) {
+				t.Errorf("the help of %s lacks %q:\n%s", verb, want, help)
+			}
+		}
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			rows := regexp.MustCompile(`(?m)^  (-\w,|   ) --`+f.Name+` `).FindAllString(help, -1)
+			if !f.Hidden && len(rows) != 1 {
+				t.Errorf("the help of %s has --%s %d times", verb, f.Name, len(rows))
+			}
+		})
+	}
 }

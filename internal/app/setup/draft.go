@@ -271,10 +271,9 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 				inlineMap("systemd", s.Systemd, "static_pod", s.StaticPod, "docker", s.Docker))
 		default:
 			line("    %s    service: # etcd was started by hand; a restore uses these commands", comment)
+			line("    %s      # After this start, etcd logs to start.log in a new directory beside its data dir.", comment)
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
-			if strings.Contains(s.Stop, "$$") {
-				line("    %s      # Stops only the etcd with this data dir. $$$$ reaches the shell as $$, its PID.", comment)
-			}
+			line("    %s      # The next command stops only this etcd.", comment)
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))
 		}

@@ -255,6 +255,25 @@ func stored(ctx context.Context, repo *repository.Repository) error {
 	return err
 }
 
+func TestNextBackupIsLoggedIfItIsAhead(t *testing.T) {
+	for spec, want := range map[string]int{"0 * * * *": 1, "@every 30s": 0} {
+		synctest.Test(t, func(t *testing.T) {
+			repo := memoryRepository(t, "dcs")
+			c := Cluster{Name: "dcs", Repository: repo, Deadline: time.Hour, Jobs: map[Kind]Job{
+				Snapshot: {Schedule: every(t, spec), Record: "backup", Work: recorded(repo, "backup", done)}}}
+
+			var log strings.Builder
+			_, _, stop := serve(t, Options{Log: slog.New(slog.NewTextHandler(&log, nil))}, c)
+			time.Sleep(10 * time.Minute)
+			stop()
+
+			if got := strings.Count(log.String(), "the next backup is planned"); got != want {
+				t.Errorf("%s: %d lines, want %d:\n%s", spec, got, want, &log)
+			}
+		})
+	}
+}
+
 // Retention that looks like a mistake is reported at once, is not tried again, and does not keep copies from other
 // stores.
 func TestUnusualRetention(t *testing.T) {

@@ -45,8 +45,8 @@ creates missing keys; --overwrite also resets changed ones.
 
 A deleted KEY gets its last value. To put back many keys, give --prefix, and --at with a time before the mistake.
 
-It skips keys with a lease, and Patroni's keys (except its "config" key). It also skips a key that a client changes
-meanwhile, or whose value at the time of --at is unknown. In those two cases, the exit code is 3.
+It always skips keys with a lease, and Patroni's keys (except "config"). If a key changes during the run, or its old
+value is unknown, it skips that key and exits with 3.
 
 Before it writes, it saves a safety copy, which is kept for 30 days. The output ends with the command that undoes
 the writes. After an interruption, repeat the same command.`,
@@ -82,8 +82,8 @@ the writes. After an interruption, repeat the same command.`,
 	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
 	wiring.AddAt(cmd, &f.At)
-	flags.Lookup("at").Usage = "`WHEN` the keys had the wanted values: a revision, a moment such as \"2h ago\", " +
-		"or a backup ID. A single deleted KEY needs no --at. For all else, the default is the newest backup"
+	flags.Lookup("at").Usage = "take the values from this `POINT`: a revision, a moment such as \"2h ago\", or a " +
+		"backup ID. Default: for one deleted KEY, its last value; otherwise, the newest backup"
 	flags.BoolVar(&f.Overwrite, "overwrite", false, "also reset keys whose value has changed")
 	flags.BoolVar(&f.Exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")
 	flags.StringVar(&f.undo, "undo", "", "undo the restore-keys run that printed this `ID`")

@@ -1,9 +1,14 @@
 package repair
 
 import (
+	"fmt"
+	"io"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/recovery/repair"
@@ -34,4 +39,21 @@ func TestLastLineNamesMissingMembersAfterARemedy(t *testing.T) {
 	if got != "serves without m3, so it is only partly repaired" || code != cli.ExitPartly {
 		t.Errorf("got %q with exit code %d", got, code)
 	}
+}
+
+func TestTimeOfARepairLacksTheWaitForAnAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		keyboard, person := io.Pipe()
+		app := cli.New(nil, cli.Streams{In: keyboard, Out: io.Discard, Err: io.Discard})
+		time.AfterFunc(time.Minute, func() { fmt.Fprintln(person, "dcs") })
+		if _, err := app.Ask(t.Context(), "Name? "); err != nil {
+			t.Fatal(err)
+		}
+
+		r := repairRun{Target: &wiring.Target{Env: &wiring.Env{App: app}}, checked: &check.Result{},
+			steps: []repairStep{{}}}
+		if got, _ := r.judge(repair.Result{}, repaired{OK: true, Seconds: 65}); got != "is repaired, in 5 s" {
+			t.Errorf("got %q", got)
+		}
+	})
 }

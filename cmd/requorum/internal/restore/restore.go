@@ -62,12 +62,13 @@ With several members or with Patroni, run step 1 on one host only. It prints wha
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.At, "at", "",
-		"`WHAT` to restore: a backup ID, a revision, or a moment such as \"2h ago\" "+
+		"restore to this `POINT`: a backup ID, a revision, or a moment such as \"2h ago\" "+
 			"(default: the newest backup, and the writes saved since)")
 	flags.StringVar(&f.Before, "before", "", "go back to just before the last change of `KEY`")
 	flags.StringVar(&f.From, "from", "",
-		"`SOURCE` of the data: store, store:NAME, file:PATH, or survivor:MEMBER for a member's disk. "+
-			"Default: the backups. If the quorum is lost and a member's disk has newer data, that disk is used")
+		"take the data from this `SOURCE`: \"store\" (the backups), \"store:NAME\" (one store), \"file:PATH\", or "+
+			"\"survivor:MEMBER\" (a member's disk). Default: the backups. If the quorum is lost and a member's disk has "+
+			"newer data, that disk is used")
 	cli.AddPlan(cmd, &f.Plan, "show what would be done and change nothing")
 	flags.BoolVar(&f.Resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.ReplaceHealthy, "replace-healthy", "",

@@ -72,7 +72,7 @@ stores and keys of the first one.`,
 	flags.BoolVar(&f.encrypt, "encrypt", false, "encrypt backups with requorum.key, which is created unless it exists")
 	flags.BoolVar(&f.unencrypted, "unencrypted", false, "do not encrypt backups")
 	flags.BoolVar(&f.shareSecrets, "share-secrets", false,
-		"give the service or cron the store's credentials and etcd's TLS files, without asking")
+		"give the store's credentials and etcd's TLS files to the service or the cron job, without asking")
 	flags.BoolVar(&f.dailyCheck, "daily-check", false,
 		"enable a daily check, as root, that a restore would work, without asking")
 	flags.BoolVar(&f.cron, "cron", false, "set up for cron: start no service, and print the lines for a crontab")

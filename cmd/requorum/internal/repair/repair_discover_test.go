@@ -1,0 +1,37 @@
+package repair
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/text/advice"
+)
+
+func TestSearchWithoutEtcdOffersEachWayOut(t *testing.T) {
+	env := &wiring.Env{App: cli.New([]string{"repair"}, cli.Streams{})}
+	env.Flags = pflag.NewFlagSet("repair", pflag.ContinueOnError)
+	env.Flags.String("data-dir", "", "")
+
+	err := explainFailedSearch(env, cli.Usage("%w", setup.ErrNoServer), repairFlags{})
+	offered, ok := errors.AsType[*advice.Error](err)
+	if !ok || cli.ExitCode(err, 0) != cli.ExitUsage {
+		t.Fatalf("exit code %d: %v", cli.ExitCode(err, 0), err)
+	}
+
+	var got []string
+	for _, c := range offered.Offer.Choices {
+		_, words, _ := strings.Cut(env.Spell(c.Command), " ") // the program is this test
+		got = append(got, words)
+	}
+	want := []string{"repair --data-dir DIR", "restore --store URL --data-dir DIR", "repair"}
+	if !slices.Equal(got, want) {
+		t.Errorf("offered %q, want %q", got, want)
+	}
+}
