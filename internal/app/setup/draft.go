@@ -271,9 +271,12 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 				inlineMap("systemd", s.Systemd, "static_pod", s.StaticPod, "docker", s.Docker))
 		default:
 			line("    %s    service: # etcd was started by hand; a restore uses these commands", comment)
-			line("    %s      # After this start, etcd logs to start.log in a new directory beside its data dir.", comment)
+			line("    %s      # When requorum starts etcd, the log goes to %s.requorum/start.log", comment,
+				safetext.Line(flags.DataDir))
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
-			line("    %s      # The next command stops only this etcd.", comment)
+			if strings.Contains(s.Stop, "$$") {
+				line("    %s      # Stops only this etcd. $$$$ is the shell's $$, escaped for this file.", comment)
+			}
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))
 		}

@@ -1,8 +1,8 @@
 package diagnosis
 
 import (
-	"fmt"
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/requorum/requorum/internal/etcd/fatal"

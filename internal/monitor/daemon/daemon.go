@@ -187,7 +187,7 @@ func (s *Service) reportAlert(a Alert) {
 	case isOpen:
 		fields = append(fields, onscreen.Say("%s [alert: %s]", a.What, a.Name))
 	case a.Over && !a.Unseen:
-		fields = append(fields, onscreen.Say("the alert %s is resolved", a.Name))
+		fields = append(fields, onscreen.Say("the alert %q is resolved", a.Name))
 	default:
 		fields = append(fields, onscreen.Say("the %s [alert: %s]", text, a.Name))
 	}

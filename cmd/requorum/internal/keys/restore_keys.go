@@ -50,8 +50,8 @@ value is unknown, it skips that key and exits with 3.
 
 Before it writes, it saves a safety copy, which is kept for 30 days. The output ends with the command that undoes
 the writes. After an interruption, repeat the same command.`,
-		Example: `  requorum restore-keys dcs /app/config
-  requorum restore-keys dcs /app/ --prefix --at "2h ago"
+		Example: `  requorum restore-keys etcd /app/config
+  requorum restore-keys etcd /app/ --prefix --at "2h ago"
   requorum restore-keys default /app/config --store /mnt/backups`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			flagsNameKeys := len(f.Prefixes)+len(f.keys) > 0 || f.undo != ""

@@ -35,12 +35,13 @@ func runSchedules(ctx context.Context, env *wiring.Env, args []string, count int
 	}
 	all := []serve.Scheduled{}
 	var away error
+	now := time.Now()
 	for _, t := range targets {
 		repo, err := t.Repository(ctx)
 		if err != nil {
 			return err
 		}
-		rows, err := serve.Upcoming(ctx, t.Cluster, repo, time.Now(), count)
+		rows, err := serve.Upcoming(ctx, t.Cluster, repo, now, count)
 		away = errors.Join(away, err)
 		all = append(all, rows...)
 	}
@@ -56,7 +57,11 @@ func runSchedules(ctx context.Context, env *wiring.Env, args []string, count int
 		}
 		var next []string
 		for _, n := range s.Next {
-			next = append(next, n.Format(time.RFC3339))
+			if env.IsBriefScreen() && !n.After(now) {
+				next = append(next, "due now")
+			} else {
+				next = append(next, n.Format(time.RFC3339))
+			}
 		}
 		rows = append(rows, []string{s.Cluster, s.Kind, s.Schedule, last, strings.Join(next, " ")})
 	}

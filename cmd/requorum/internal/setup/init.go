@@ -44,7 +44,8 @@ cluster is called etcd unless you give another name.
 
 If you run it as root, and requorum is installed from its deb or rpm package, it writes /etc/requorum/requorum.yaml
 and enables the systemd service. It asks before it gives the service the store's credentials and etcd's TLS files. The
-service never gets SSH keys or temporary credentials. init also offers a daily check, as root, that a restore would work.
+service never gets SSH keys or temporary credentials. init also offers a daily check, as root, that a restore would
+work.
 
 Exit code 3 means that the configuration is written, but that the service, the daily check or a restore would not
 work yet.

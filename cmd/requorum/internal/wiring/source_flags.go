@@ -78,7 +78,8 @@ func (f *SourceFlags) AddSpool(cmd *cobra.Command) {
 
 // AddRecipients adds the flag for the keys that encrypt backups.
 func (f *SourceFlags) AddRecipients(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVar(&f.Recipients, "recipient", nil, "encrypt to this `RECIPIENT`, an age public key; may be repeated")
+	cmd.Flags().StringArrayVar(&f.Recipients, "recipient", nil,
+		"encrypt to this `RECIPIENT`, an age public key; may be repeated")
 	cli.MarkSource(cmd, "recipient")
 }
 
