@@ -36,8 +36,8 @@ Without a configuration, give --store DIR or --store s3://BUCKET:
   requorum restore --store DIR --data-dir /var/lib/etcd
   requorum restore-keys default KEY --store DIR --endpoints HOST:2379
 
-CLUSTER is a name for your cluster, as "requorum list" shows it.
-init calls it "etcd". Without a configuration, it is "default".
+CLUSTER is a name for your cluster, as "requorum list" shows it. That name is
+"etcd" if you ran init, or "default" if you work without a configuration.
 Add --plan to change nothing, -v for every step, or -o json for scripts.
 
 More:

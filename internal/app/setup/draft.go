@@ -275,7 +275,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 				safetext.Line(flags.DataDir))
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
 			if strings.Contains(s.Stop, "$$") {
-				line("    %s      # Stops only this etcd. $$$$ is the shell's $$, escaped for this file.", comment)
+				line("    %s      # Finds this etcd, and stops it. In this file, $$ stands for one $.", comment)
 			}
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))

@@ -194,7 +194,11 @@ func (c *cluster) describeAnswers() Cause {
 	}
 	var found []string
 	if stopped := answering(Closed); len(stopped) > 0 {
-		found = append(found, "etcd is stopped on "+list(stopped))
+		where := list(stopped)
+		if where == "default" { // etcd's own name for a member
+			where = `member "default"`
+		}
+		found = append(found, "etcd is stopped on "+where)
 	}
 	if leaderless := answering(NoLeader); len(leaderless) > 0 {
 		found = append(found, "no leader on "+list(leaderless))

@@ -55,8 +55,8 @@ func explainExpiring(a *cli.App, rows []listed) {
 	if last != first {
 		when = "between " + first + " and " + last
 	}
-	a.PrintNote(`"expiring": retention keeps only some backups, such as one per hour. The marked ones will be `+
-		`deleted %s, unless you run "requorum keep ID"`, when)
+	a.PrintNote(`"expiring": no retention rule keeps it, so it will be deleted %s, unless you run "requorum keep ID"`,
+		when)
 }
 
 // noteDamage prints the damaged copies of backups that another store still has.

@@ -128,9 +128,6 @@ func noteRanges(ctx context.Context, a *cli.App, repo *repository.Repository, sn
 	for _, r := range shown {
 		a.PrintNote("  %s", describeRange(r, cli.Now()))
 	}
-	if slices.ContainsFunc(shown, func(r catalog.Range) bool { return reachesBeforeItsTimes(r, snaps) }) {
-		a.PrintNote("revisions go further back than times, because a backup includes etcd's history")
-	}
 	if len(shown) < len(ranges) {
 		a.PrintNote("--ranges shows the earlier revisions, and the gaps")
 	}
@@ -144,11 +141,4 @@ func describeRange(r catalog.Range, now time.Time) string {
 	}
 	return fmt.Sprintf("any time from %s to %s,\n    or %s", summary.Moment(r.From, now), summary.Moment(r.Until, now),
 		revisions)
-}
-
-// reachesBeforeItsTimes reports whether the first revision of a range is older than its first time.
-func reachesBeforeItsTimes(r catalog.Range, snaps []catalog.Snapshot) bool {
-	return r.From.Before(r.Until) && slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool {
-		return s.Line == r.Line && !s.Time.After(r.From) && s.Revision > r.First
-	})
 }

@@ -72,7 +72,7 @@ With several members or with Patroni, run step 1 on one host only. It prints wha
 	cli.AddPlan(cmd, &f.Plan, "show what would be done and change nothing")
 	flags.BoolVar(&f.Resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.ReplaceHealthy, "replace-healthy", "",
-		"replace the healthy cluster `NAME`; what it wrote since the backup is lost")
+		"replace the healthy cluster `NAME`; writes after the restored point are lost")
 	flags.StringVar(&f.As, "as", "",
 		"restore into a new, separate cluster with this `NAME`, on other members")
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept a backup of another cluster")
