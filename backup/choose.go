@@ -40,7 +40,7 @@ func (r *backupRun) checkHolds(ctx context.Context) error {
 		}
 		if r.RefuseHeld {
 			return fmt.Errorf("%w: run %s of %s, since %s: no scheduled backup of %s is taken meanwhile "+
-				"(when it is dead, finish it with: %s)",
+				"(if that process has died, continue with: %s)",
 				ErrHeld, h.Run, h.Owner, h.Started.UTC().Format(time.RFC3339), r.Cluster, h.GoOn())
 		}
 		r.warn("a restore is running (run %s of %s, since %s): this backup may contain a half restored cluster",

@@ -443,8 +443,8 @@ func refuseHeld(ctx context.Context, repo *repository.Repository) error {
 	holds, err := repo.Holds(ctx)
 	if len(holds) > 0 {
 		h := holds[0]
-		return fmt.Errorf("%w: run %s of %s, since %s: nothing is expired meanwhile (when it is dead, finish "+
-			"it with: %s)",
+		return fmt.Errorf("%w: run %s of %s, since %s: nothing is expired meanwhile "+
+			"(if that process has died, continue with: %s)",
 			ErrHeld, h.Run, h.Owner, h.Started.UTC().Format(time.RFC3339), h.GoOn())
 	}
 	if err != nil {

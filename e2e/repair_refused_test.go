@@ -177,7 +177,7 @@ func TestRepairWithoutMembers(t *testing.T) {
 		m.Pause(t)
 	}
 	s.expectSilence()
-	s.run("repair", "--yes").Exits(t, command.ExitError, "requorum init dcs", "finds the members for a repair")
+	s.run("repair", "--yes").Exits(t, command.ExitError, "requorum init dcs", "the configuration that repair needs")
 	s.run("init", "dcs").Exits(t, command.ExitOK, "Next: requorum repair dcs")
 	if text := string(read(t, file)); !strings.Contains(text, "# stays") || strings.Count(text, "data_dir:") != 3 {
 		t.Errorf("the configuration is\n%s", text)

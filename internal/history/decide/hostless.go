@@ -12,8 +12,8 @@ var dataDirFlag = advice.Flag{Name: "--data-dir", Value: "DIR"}
 func OfferDataDir(restore advice.Choice) advice.Choice {
 	return restore.With(dataDirFlag).
 		OnlyIf("the members' data is lost").
-		After("stop etcd on every member; replace DIR with the data dir").
-		Losing("any writes that requorum has not saved")
+		After("stop etcd on every member, and move any old data dir aside (DIR must be empty)").
+		Losing("any writes that requorum has not saved, even if a disk has them")
 }
 
 // OfferInit returns the choice to give a configuration without members a way to the hosts.
@@ -21,7 +21,7 @@ func OfferInit(cluster string) advice.Choice {
 	return advice.Run("init", cluster).Inheriting(advice.NoEndpoints).
 		OnlyIf("a member still has its data").
 		After("start no member yet; log in as root where that data is").
-		Noting("finds the members for a repair; if etcd has no systemd unit, add --data-dir DIR")
+		Noting("writes the configuration that repair needs; if etcd has no systemd unit, add --data-dir DIR")
 }
 
 // OfferStore is [OfferDataDir] for a machine without a configuration.

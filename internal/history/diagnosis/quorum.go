@@ -270,7 +270,7 @@ func (c *cluster) offerStartByHand() []advice.Choice {
 	if !isAloneAndStopped || c.WentBack != nil {
 		return nil
 	}
-	return []advice.Choice{c.run("check").After("start it as usual").Noting("checks the result").
+	return []advice.Choice{c.run("check").After("start it as usual").
 		OnlyIf("etcd has only stopped, and is a single member without Patroni")}
 }
 

@@ -35,8 +35,10 @@ func sayStart(kind Kind) slog.Attr {
 
 func sayEnd(kind Kind, r Result, took time.Duration) slog.Attr {
 	switch noun := runNouns[kind]; {
+	case r.Outcome == Skipped && r.Reason == Held: // the alert names the restore
+		return onscreen.Say("%s is skipped, because a restore is in progress", noun)
 	case r.Outcome == Skipped:
-		return onscreen.Say("%s is left out: %v", noun, r.Err)
+		return onscreen.Say("%s is skipped: %v", noun, r.Err)
 	case r.Outcome == Failed:
 		return onscreen.Say("%s has failed: %v", noun, r.Err)
 	case r.Outcome != OK:

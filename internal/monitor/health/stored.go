@@ -282,10 +282,10 @@ func (j *storedJudgement) restores() {
 		j.problems = append(j.problems, f)
 	}
 	for _, h := range j.Holds {
-		what := fmt.Sprintf("run %s of %s began at %s and has not ended: nothing is expired", h.Run, h.Owner,
-			h.Started.Format(time.RFC3339))
+		what := fmt.Sprintf("run %s of %s began at %s and has not ended, so no old backup is deleted", h.Run,
+			h.Owner, h.Started.Format(time.RFC3339))
 		if h.Member == "" {
-			j.offer(problem.Warning, Held, h.Run, what+" and no scheduled backup is taken", FinishRun(h))
+			j.offer(problem.Warning, Held, h.Run, what+", and no scheduled backup is taken", FinishRun(h))
 		} else {
 			j.offer(problem.Warning, Held, h.Run, what, FinishRun(h), diagnosis.Abandon(j.name, h.Run))
 		}

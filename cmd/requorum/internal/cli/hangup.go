@@ -124,7 +124,7 @@ func (s *session) keep(p []byte) {
 	}
 }
 
-// keepAnswer keeps a line that the terminal has shown by itself.
+// keepAnswer keeps a line that the terminal has shown by itself, and counts the wait for it.
 func (s *session) keepAnswer(line string, waited time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -67,8 +67,8 @@ With several members or with Patroni, run step 1 on one host only. It prints wha
 	flags.StringVar(&f.Before, "before", "", "go back to just before the last change of `KEY`")
 	flags.StringVar(&f.From, "from", "",
 		"take the data from this `SOURCE`: \"store\" (the backups), \"store:NAME\" (one store), \"file:PATH\", or "+
-			"\"survivor:MEMBER\" (a member's disk). Default: the backups. If the quorum is lost and a member's disk has "+
-			"newer data, that disk is used")
+			"\"survivor:MEMBER\" (a member's disk). Without --from: the backups, or a member's disk if the quorum "+
+			"is lost and that disk is newer")
 	cli.AddPlan(cmd, &f.Plan, "show what would be done and change nothing")
 	flags.BoolVar(&f.Resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.ReplaceHealthy, "replace-healthy", "",

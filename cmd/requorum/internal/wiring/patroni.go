@@ -38,7 +38,7 @@ type scopeFlags struct {
 
 func (f *scopeFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.patroniSync, "patroni-sync", "",
-		"what to do with the sync keys of Patroni clusters that requorum's configuration lacks: `remove|keep`")
+		"for Patroni clusters that are not in requorum.yaml: `remove|keep` their sync keys")
 	flags.StringArrayVar(&f.patroniConfig, "patroni-config", nil,
 		"`SCOPE=FILE` with the settings of a Patroni scope, such as a node's patroni.dynamic.json; may be repeated")
 	flags.BoolVar(&f.openPaused, "open-paused", false,
