@@ -70,6 +70,8 @@ type Run struct {
 	Due     time.Time // planned start, or the time of the request
 	Attempt int       // 1 for the first; further ones follow a failure within one deadline
 	Started time.Time
+
+	isExtra bool // a backup outside the schedule
 }
 
 // A Result is how a Run ended.

@@ -160,7 +160,7 @@ func (s *Service) execute(ctx context.Context, c Cluster, run Run, work Work) Re
 	}
 	log := s.o.Log.With("cluster", run.Cluster, "kind", string(run.Kind), "run", id)
 	log.Info("run starts", "due", run.Due.UTC(), "late", run.Started.Sub(run.Due).Round(time.Millisecond),
-		"attempt", run.Attempt, sayStart(run.Kind))
+		"attempt", run.Attempt, sayStart(run))
 	s.events().RunStarted(run)
 	report, err := work(ctx, log, id)
 	r := Result{Ended: s.o.Now(), Outcome: OK, Err: err, RunID: id, Backup: report.Backup, Time: report.Time,
@@ -276,7 +276,7 @@ func (s *Service) demand(cluster string) (<-chan struct{}, error) {
 			return
 		}
 		defer leave()
-		run := Run{Cluster: cluster, Kind: Snapshot, Due: due, Attempt: 1, Started: s.o.Now()}
+		run := Run{Cluster: cluster, Kind: Snapshot, Due: due, Attempt: 1, Started: s.o.Now(), isExtra: true}
 		u.ended(run, s.execute(ctx, c, run, job.Work), 0)
 	})
 	return ended, nil

@@ -22,8 +22,10 @@ var runNouns = map[Kind]string{
 // isHousekeeping reports whether runs of a kind mostly find nothing to do, and log their changes themselves.
 func (k Kind) isHousekeeping() bool { return k == Expire || k == Copy }
 
-func sayStart(kind Kind) slog.Attr {
-	switch {
+func sayStart(run Run) slog.Attr {
+	switch kind := run.Kind; {
+	case run.isExtra:
+		return onscreen.Say("starting an extra backup, outside the schedule")
 	case kind.isHousekeeping():
 		return onscreen.Hide()
 	case kind == Drill:

@@ -58,8 +58,7 @@ func (c *capture) guard(ctx context.Context) {
 			wait = retryTime
 			continue
 		}
-		c.Log.Info("capture has needed a backup", "reason", reason,
-			onscreen.Say("that was an extra backup, as a starting point for saving changes"))
+		c.Log.Info("capture has needed a backup", "reason", reason, onscreen.Hide())
 		if wait, taken, pause = 0, time.Now(), min(2*pause, longestPause); !isRepeated {
 			pause = shortestPause
 		}

@@ -77,7 +77,7 @@ the writes. After an interruption, repeat the same command.`,
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.Prefixes, "prefix", nil,
-		"all keys that begin with `PREFIX`; may be repeated. etcdctl's order works too: /app/ --prefix")
+		"all keys that begin with `PREFIX`; may be repeated. As in etcdctl, /app/ --prefix works too")
 	cli.AddKeyIsPrefix(cmd, &isPrefix)
 	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")

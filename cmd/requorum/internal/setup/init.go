@@ -47,8 +47,8 @@ and enables the systemd service. It asks before it gives the service the store's
 service never gets SSH keys or temporary credentials. init also offers a daily check, as root, that a restore would
 work.
 
-Exit code 3 means that the configuration is written, but that the service, the daily check or a restore would not
-work yet.
+Exit code 3 means that the configuration is written, but something would not work yet: the service, the daily check,
+or a restore.
 
 If you repeat it, it does only what is left; keys and settings stay. A new name adds a cluster, by default with the
 stores and keys of the first one.`,
