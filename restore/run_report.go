@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/k8s/application"
 	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/text/advice"
@@ -376,6 +377,9 @@ func (x reporter) describeWatches() []string {
 	}
 
 	notes := []string{"all watches were cancelled; restart any client that cannot resume its watches"}
+	if x.Commands.Hook == nil {
+		notes[0] += " (the setting " + application.HookName + " can do that)"
+	}
 	if p := x.plan.Prepared; p != nil && p.Revision >= x.plan.Source.Revision+catalog.RestoreRaise {
 		notes = append(notes, "the revision was raised by about a billion, so that clients never see it go backwards")
 	}
