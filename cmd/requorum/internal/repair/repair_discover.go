@@ -68,7 +68,7 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 	env.Reporter.Say("Searching for etcd on this machine ...")
 	found, err := env.InspectCluster(ctx, flags, search)
 	if err != nil {
-		return nil, explainFailedSearch(env, err, f)
+		return nil, explainFailedSearch(err, f)
 	}
 	if d := found.Distribution(); d != "" {
 		return nil, refuseDistribution(d, flags.Cluster)
@@ -107,7 +107,7 @@ func refuseDataDirBesideStore(env *wiring.Env, f repairFlags) error {
 }
 
 // explainFailedSearch returns the error of a search for etcd with the ways out, which need no configuration.
-func explainFailedSearch(env *wiring.Env, err error, f repairFlags) error {
+func explainFailedSearch(err error, f repairFlags) error {
 	if errors.Is(err, cluster.ErrAuth) {
 		return fmt.Errorf("there is no configuration, so give the login of etcd's root user as "+
 			"ETCDCTL_USER=root:PASSWORD: %w", cluster.ErrAuth)
@@ -119,9 +119,8 @@ func explainFailedSearch(env *wiring.Env, err error, f repairFlags) error {
 
 	stopped := advice.Repeat(advice.Flag{Name: "--data-dir", Value: "DIR"}).
 		OnlyIf("etcd is only stopped, and its data is still in DIR")
-	elsewhere := advice.Paste(env.Repeat(nil)).
-		OnlyIf("etcd is on another machine, or belongs to another user").
-		After("log in on the machine of a member, as root")
+	elsewhere := advice.After("log in on the machine of a member, as root").
+		OnlyIf("etcd is on another machine, or belongs to another user")
 	return &advice.Error{Err: cli.Usage("no etcd was found on this machine, and there is no configuration"),
 		Offer: advice.Of(stopped, chooseRestore(f), elsewhere)}
 }

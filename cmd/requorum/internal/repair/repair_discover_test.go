@@ -19,7 +19,7 @@ func TestSearchWithoutEtcdOffersEachWayOut(t *testing.T) {
 	env.Flags = pflag.NewFlagSet("repair", pflag.ContinueOnError)
 	env.Flags.String("data-dir", "", "")
 
-	err := explainFailedSearch(env, cli.Usage("%w", setup.ErrNoServer), repairFlags{})
+	err := explainFailedSearch(cli.Usage("%w", setup.ErrNoServer), repairFlags{})
 	offered, ok := errors.AsType[*advice.Error](err)
 	if !ok || cli.ExitCode(err, 0) != cli.ExitUsage {
 		t.Fatalf("exit code %d: %v", cli.ExitCode(err, 0), err)
