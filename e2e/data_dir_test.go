@@ -71,7 +71,7 @@ func TestDataDirOfOneMember(t *testing.T) {
 			u.run("repair").Exits(t, command.ExitError, "restore prod --data-dir DIR", "has not saved")
 			u.run("restore").Exits(t, command.ExitUsage, "restore prod --data-dir DIR")
 			restored := u.run("restore", "--data-dir", "data").Exits(t, command.ExitOK, "may have newer writes",
-				"into the directory data", "finish the restore")
+				"Restored 3 keys", "into the directory data", "finish the restore", "verifies and records it")
 			u.run("restore", "--data-dir", "data").Exits(t, command.ExitRefused, "is not empty")
 
 			tool(t, "ln", "-sT", filepath.Join(u.options.Dir, "data"), s.Members[0].DataDir)
@@ -232,7 +232,8 @@ requorum export -f db; rm requorum.yaml; requorum backup --store plain $spool; c
 user='setpriv --reuid 12345 --regid 12345 --clear-groups'
 $user requorum restore --store plain --spool-dir own --allow-tmpfs-spool --data-dir one >out
 as=$user up one 2379; last; grep -q 'permission denied' out
-cp one/member/requorum.restore .; user= last; test -z "$(grep "not recorded" out)"; quiet --store plain $spool; lose
+cp one/member/requorum.restore .; user= last
+grep -q "^restore r[a-z0-9]*: ok$" out; test -z "$(grep "not recorded" out)"; quiet --store plain $spool; lose
 
 requorum restore --from file:db --target-version 3.7.0 $spool --data-dir one >out
 up one 2379; requorum restore --decision one/member/requorum.restore $spool`).Exits(t, command.ExitOK)

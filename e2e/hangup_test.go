@@ -115,7 +115,7 @@ func TestRepairEndsAfterAHangup(t *testing.T) {
 	}
 
 	asking := start("repair")
-	asking.WaitStderr(t, "to continue: ")
+	asking.WaitStderr(t, `"dcs", to continue`)
 	asking.Signal(t, syscall.SIGHUP)
 	asking.Wait(t).Exits(t, exitHangup, "stopped by hangup")
 	s.hangupOutput()()

@@ -139,7 +139,7 @@ func TestInitQuestions(t *testing.T) {
 			`script -qec "stty cols 120 rows 40; exec %s -c new.yaml init dcs --endpoints %s %s" /dev/null`,
 			bucket, program, s.endpoints[0], "--spool-dir spool --allow-tmpfs-spool")).Wait(t).
 		Exits(t, command.ExitPartly, "Where to store backups?", "all secrets in etcd", "the Patroni scope main with 2 nodes",
-			"\nDirectory or s3://", "with a new key? [Y/n]",
+			"\nDirectory or s3://", "Encrypt them with a new key? [Y/n]",
 			"not encrypted", "--signer ed25519:", "a restore would not work") // no Patroni answers
 	written := string(read(t, filepath.Join(s.dir, "new.yaml")))
 	for _, want := range []string{"{s3: {bucket: " + s.bucket + ", prefix: first, ", "path_style: true",

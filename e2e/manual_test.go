@@ -214,7 +214,7 @@ func TestWithoutRequorum(t *testing.T) {
 
 	// The next backup reports a new history, which requorum did not create.
 	next := s.backup()
-	if next.Line == taken.Line || len(next.Alerts) == 0 || !strings.Contains(next.Alerts[0], "no restore is recorded") {
+	if next.Line == taken.Line || len(next.Alerts) == 0 || !strings.Contains(next.Alerts[0], "who rebuilt etcd") {
 		t.Errorf("after a rebuild by hand the backup is on line %s (before: %s), alerts %q", next.Line,
 			taken.Line, next.Alerts)
 	}

@@ -13,10 +13,10 @@ import (
 
 func TestHelpHasGroups(t *testing.T) {
 	for verb, starts := range map[string][]string{
-		"restore":      {"Flags:\n      --plan ", "Patroni:\n      --empty "},
-		"backup":       {"Flags:\n      --store ", "If etcd needs TLS or a login:\n      --ca "},
+		"restore":      {"\nFlags:\n      --plan ", "\nPatroni:\n      --empty "},
+		"backup":       {"\nFlags:\n      --store ", "\nIf etcd needs TLS or a login:\n      --ca "},
 		"restore-keys": {"client certificate FILE\n      --cert-key "},
-		"serve":        {"Temporary files:\n      --spool-dir "},
+		"serve":        {"\nTemporary files:\n      --spool-dir "},
 	} {
 		root := newRoot(&wiring.Env{App: &cli.App{}})
 		var out strings.Builder

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +16,9 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
+
+// nameQuestion matches the question for the cluster's name, also that of an earlier version.
+var nameQuestion = regexp.MustCompile(`dcs(",)? to continue`)
 
 // patience is how long the operator waits for a command before killing it.
 const patience = 40 * time.Second
@@ -194,7 +198,7 @@ func (s *site) reach(c *call) bool {
 			c.process.Signal(s.t, syscall.SIGSTOP)
 			return true
 		}
-		if exists(s.dir+"/barrier-reached") || strings.Contains(c.process.Stderr.String(), `"dcs", to continue`) {
+		if exists(s.dir+"/barrier-reached") || nameQuestion.MatchString(c.process.Stderr.String()) {
 			return true
 		}
 	}

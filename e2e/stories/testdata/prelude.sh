@@ -74,7 +74,7 @@ pause() { # WHERE SITE ARGUMENTS: at the question, at a service command, or afte
   case $1 in
   capture) sleep 2 ;; # serve does not wait
   0.*) sleep $1; signal SIGSTOP ;;
-  *) until [ -e barrier-reached ] || grep -qs 'to continue: ' screen || ! kill -0 $paused 2>/dev/null; do sleep 0.1; done ;;
+  *) until [ -e barrier-reached ] || grep -qsE 'dcs(",)? to continue' screen || ! kill -0 $paused 2>/dev/null; do sleep 0.1; done ;;
   esac
 }
 signal() { kill -s $1 $paused 2>/dev/null; }
