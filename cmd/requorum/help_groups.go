@@ -16,7 +16,7 @@ type flagGroup struct {
 	names []string
 }
 
-// onRequest is the title of the flags that nobody needs to know in advance.
+// onRequest is the title of the flags that a refusal names when they are needed.
 const onRequest = "If an error message asks for them"
 
 // ownFlagGroups has the sections of the commands with many flags, by the path of the command.

@@ -29,7 +29,7 @@ and "requorum rollback" abandons the replacement.`,
 	cli.AddPlan(cmd, &f.Plan, "show what would be done and change nothing")
 	flags.BoolVarP(&f.Yes, "yes", "y", false, "skip the confirmation; this overrides no refusal")
 	flags.BoolVar(&f.Resume, "resume", false, "continue an unfinished run, and do not begin a new one")
-	flags.StringVar(&f.TakeOver, "take-over", "", "continue in place of `RUN`, whose process is dead")
+	flags.StringVar(&f.TakeOver, "take-over", "", "continue the run with the ID `RUN`, whose process has died")
 	flags.StringVar(&f.ReplaceHealthy, "replace-healthy", "", "replace the member `NAME` although it serves, or is ahead")
 	flags.StringArrayVar(&f.Fenced, "fenced", nil,
 		"take the place of the member `NAME`, which is powered off and no longer configured")

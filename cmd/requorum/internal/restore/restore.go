@@ -32,8 +32,8 @@ as DIR.before-RUN. To undo a restore, run "requorum rollback".
 If the plan has a risk that you could avoid, such as replacing a healthy cluster, it refuses with exit code 14. It then
 names the flag that accepts that risk. After an interruption, repeat the same command.
 
-With --data-dir, it asks nothing, and needs no configuration, root or SSH. CLUSTER is then optional. You stop and
-start etcd yourself:
+With --data-dir, it needs no configuration, root or SSH, and CLUSTER is optional. You stop and start
+etcd yourself:
   1. requorum restore --store URL --data-dir DIR [--at '10m ago']
   2. Start etcd.
   3. Run the command that step 1 printed, which verifies the restore.
@@ -77,7 +77,7 @@ With several members or with Patroni, run step 1 on one host only. It prints wha
 		"restore into a new, separate cluster with this `NAME`, on other members")
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept a backup of another cluster")
 	flags.BoolVar(&f.SetPassword, "set-password", false,
-		"replace the password of requorum's etcd user in the backup with the configured one")
+		"in the restored data, give requorum's etcd user its configured password")
 	wiring.AddGone(flags, &f.Gone)
 	f.AddEmpty(cmd)
 	f.Add(cmd)

@@ -63,7 +63,8 @@ func (f *RestoreFlags) Add(cmd *cobra.Command) {
 		"`VERSION` of the etcd servers that will start, such as 3.5.35 (default: detected)")
 	f.scopeFlags.add(flags)
 	f.AddKeyAnswers(flags)
-	flags.BoolVar(&f.ControlPlane.OtherCA, "other-ca", false, "continue even if the hosts have a different CA")
+	flags.BoolVar(&f.ControlPlane.OtherCA, "other-ca", false,
+		"continue even if Kubernetes has a different CA on the hosts")
 	flags.BoolVar(&f.ControlPlane.OtherServiceAccountKey, "other-service-account-key", false,
 		"continue even if Kubernetes will reject the backup's service-account tokens")
 	flags.BoolVar(&f.ControlPlane.MissingKeys, "missing-encryption-keys", false,

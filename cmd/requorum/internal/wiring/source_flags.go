@@ -57,7 +57,7 @@ func (f *SourceFlags) AddStores(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.Stores, "store", nil,
 		"without a configuration: where the backups are, a directory or a `URL` such as "+
 			"s3://bucket/prefix?region=… (for MinIO, add &endpoint=…); may be repeated")
-	flags.StringVar(&f.Path, "path", "", "`PATH` of the backups inside the store (default the cluster's name)")
+	flags.StringVar(&f.Path, "path", "", "`PATH` of the backups inside the store (default: the cluster's name)")
 	cli.MarkSource(cmd, "store", "path")
 }
 
