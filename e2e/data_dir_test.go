@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -89,16 +90,18 @@ func TestDataDirOfOneMember(t *testing.T) {
 	}
 }
 
-// A backup between the start of etcd and the last call names that call, and is no other history in list.
+// A backup between the start of etcd and the last call names that call, and is of no other history.
 func TestBackupBeforeARestoreIsRecorded(t *testing.T) {
 	s := newSingleSite(t)
 	u := newFlagUser(s)
+	s.put(1, 1)
 	u.run("backup").Exits(t, command.ExitOK)
 	s.lose()
 	restored := u.run("restore", "--data-dir", "data").Exits(t, command.ExitOK)
 	tool(t, "ln", "-sT", filepath.Join(u.options.Dir, "data"), s.Members[0].DataDir)
 	s.Start(t)
 
+	inBothLines := s.put(2, 2)
 	u.run("backup").Exits(t, command.ExitOK, "no restore is recorded")
 	u.follow(restored, "restore")
 
@@ -112,6 +115,12 @@ func TestBackupBeforeARestoreIsRecorded(t *testing.T) {
 	if strings.Count(ranges.Stdout, "exact") != 2 {
 		t.Errorf("want one range before the restore, and one after it:\n%s", ranges)
 	}
+
+	s.run("log", "--store", store, "--since", "1").Exits(t, command.ExitOK, "/app/01", "/app/02")
+	etcdtest.Put(t, s.Client(t), "/app/02", "oops")
+	u.run("restore-keys", "default", "/app/02", "--overwrite", "--yes", "--at", strconv.FormatInt(inBothLines, 10)).
+		Exits(t, command.ExitOK)
+	s.expectValue("/app/02", "x")
 }
 
 // A configuration without members leads to a command for each member, and one file decides for all.

@@ -52,8 +52,10 @@ func (f *Finder) lastOfHistory(line string) string {
 	if i < 0 || !isConfirmed(f.Lines[i]) {
 		return line
 	}
+	early := EarlyLines(f.Lines)
 	for _, l := range f.Lines[i+1:] {
-		if isConfirmed(l) && l.Run == "" {
+		isRestored := l.Run != "" || early[l.Line] != ""
+		if isConfirmed(l) && !isRestored {
 			break
 		} else if isConfirmed(l) {
 			line = l.Line

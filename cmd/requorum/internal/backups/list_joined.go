@@ -2,27 +2,21 @@ package backups
 
 import (
 	"context"
+	"maps"
 	"slices"
 
+	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// earlyLines has the lines that a backup has opened for a restored cluster, before the restore was recorded. Each maps
-// to the line of that restore. For people, the two are one history.
+// earlyLines has the [state.EarlyLines] of all listed clusters.
 type earlyLines map[string]string
 
-// add adds the early lines of a repository. Every restore gives its cluster a random id.
+// add adds the early lines of a repository.
 func (e earlyLines) add(ctx context.Context, repo *repository.Repository) {
 	lines, _ := repo.Lines(ctx) // the listing of the backups has reported what cannot be read
-	for i, l := range lines {
-		isItsRestore := func(later catalog.Line) bool {
-			return later.Source == catalog.LineRestore && later.ClusterID == l.ClusterID
-		}
-		if at := slices.IndexFunc(lines[i:], isItsRestore); at >= 0 && l.Source == catalog.LineLive {
-			e[l.Line] = lines[i+at].Line
-		}
-	}
+	maps.Copy(e, state.EarlyLines(lines))
 }
 
 // joinBackups moves the backups of early lines to the lines of their restores.
