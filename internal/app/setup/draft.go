@@ -274,9 +274,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s      # When requorum starts etcd, the log goes to %s.requorum/start.log", comment,
 				safetext.Line(flags.DataDir))
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
-			if strings.Contains(s.Stop, "$$") {
-				line("    %s      # Finds this etcd, and stops it. In this file, $$ stands for one $.", comment)
-			}
+			line("    %s      # These two match only this etcd. They need no editing.", comment)
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))
 		}
