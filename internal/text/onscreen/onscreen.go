@@ -1,5 +1,5 @@
 // Package onscreen gives an entry of the service's log other words for a person who watches it on a terminal. The text
-// and JSON logs, which programs read, stay as they are.
+// and JSON logs, which programs read, keep their own words.
 package onscreen
 
 import (
@@ -18,5 +18,6 @@ func Say(format string, args ...any) slog.Attr {
 	return slog.Any("", Words(fmt.Sprintf(format, args...)))
 }
 
-// Hide returns the attribute of an entry that needs no attention.
+// Hide returns the attribute of an entry that needs no attention. Unless it is a warning, the text log also has it only
+// with -v.
 func Hide() slog.Attr { return slog.Any("", Words("")) }

@@ -24,6 +24,22 @@ func TestScreenLogShortensOnlyOrdinaryEvents(t *testing.T) {
 	}
 }
 
+func TestBriefLogKeepsResultsAndWarnings(t *testing.T) {
+	var text strings.Builder
+	log := slog.New(briefLog{slog.NewTextHandler(&text, nil)}).With("cluster", "dcs")
+
+	(&StageLog{Log: log}).Done("upload", "")
+	log.Info("run starts", onscreen.Hide())
+	log.Info("run is done", "backup", "b1", onscreen.Say("stored b1"))
+	log.Warn("it is empty", onscreen.Hide())
+
+	want := regexp.MustCompile(`^\S+ level=INFO msg="run is done" cluster=dcs backup=b1\n` +
+		`\S+ level=WARN msg="it is empty" cluster=dcs\n$`)
+	if !want.MatchString(text.String()) {
+		t.Errorf("the log has:\n%s", &text)
+	}
+}
+
 func TestOnlyAScreenShowsItsWords(t *testing.T) {
 	var screen, forPrograms strings.Builder
 	for _, handler := range []slog.Handler{

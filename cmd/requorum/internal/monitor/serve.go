@@ -84,7 +84,8 @@ func serveLogger(app *cli.App, format string) (*slog.Logger, error) {
 	}
 	switch format {
 	case "text":
-		return cmp.Or(app.ScreenLog(o.Level.Level()), slog.New(slog.NewTextHandler(app.Err, o))), nil
+		text := cli.BriefLog(app, slog.NewTextHandler(app.Err, o))
+		return cmp.Or(app.ScreenLog(o.Level.Level()), slog.New(text)), nil
 	case "json":
 		return slog.New(slog.NewJSONHandler(app.Err, o)), nil
 	}
