@@ -70,6 +70,50 @@ func TestMissingKeyGetsItsLastValue(t *testing.T) {
 	putBack("/never").Exits(t, command.ExitOK, "nothing to write")
 }
 
+// Whatever the newest backup has of an overwritten key, the first offer puts its previous value back.
+func TestOverwrittenKeyLeadsToItsPreviousValue(t *testing.T) {
+	s := newSingleSite(t)
+	client := s.Client(t)
+	s.put(1, 2)
+	s.backup()
+	spoil := func(good string) {
+		etcdtest.Put(t, client, "/app/01", good)
+		etcdtest.Put(t, client, "/app/02", "stays")
+		etcdtest.Put(t, client, "/app/01", "oops")
+	}
+	putBack := func(args ...string) command.Result {
+		return s.run(append([]string{"restore-keys", "dcs", "/app/01", "--yes"}, args...)...).Exits(t, command.ExitOK)
+	}
+	follow := func(r command.Result, want string) {
+		t.Helper()
+		s.run(offered(t, r)[0]...).Exits(t, command.ExitOK, "1 of 1 key written")
+		s.expectValue("/app/01", want)
+	}
+
+	etcdtest.Put(t, client, "/app/01", "oops")
+	if r := putBack("--overwrite"); strings.Contains(r.Stderr, "warning") {
+		t.Errorf("it warns, although the backup has the previous value: %s", r)
+	}
+	s.expectValue("/app/01", "x")
+
+	spoil("newer than the backup")
+	follow(putBack(), "newer than the backup")
+
+	spoil("skipped by the backup")
+	follow(putBack("--overwrite").Exits(t, command.ExitOK, "undoes more than"), "skipped by the backup")
+
+	spoil("before a backup of the mistake")
+	s.backup()
+	follow(putBack("--overwrite").Exits(t, command.ExitOK, "present value"), "before a backup of the mistake")
+	s.expectValue("/app/02", "stays")
+
+	spoil("compacted")
+	etcdtest.Compact(t, client, etcdtest.Revision(t, client))
+	if r := putBack(); strings.Contains(r.Stderr, "try:") {
+		t.Errorf("it offers a value that nothing has: %s", r)
+	}
+}
+
 func TestMissingKeyWithoutCapture(t *testing.T) {
 	s := newSingleSite(t)
 	client := s.Client(t)

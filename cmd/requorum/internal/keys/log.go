@@ -141,7 +141,7 @@ func RunLog(ctx context.Context, env *wiring.Env, f LogFlags, name string, keys 
 		}
 	}
 	if f.since == "" && finder.HasEarlier(parts) {
-		t.PrintNote("earlier backups have earlier changes: requorum %s --since 1", safetext.Command(env.Args...))
+		t.PrintNote("for earlier changes, begin at revision 1: requorum %s --since 1", safetext.Command(env.Args...))
 	}
 	if env.JSON() {
 		return streamJSON(env.App, map[string]any{"gaps": gapsOf(parts)}, "changes", func(add func(any) error) error {
@@ -150,7 +150,7 @@ func RunLog(ctx context.Context, env *wiring.Env, f LogFlags, name string, keys 
 	}
 	warnOfGaps(t.App, parts)
 	w := bufio.NewWriter(env.Out)
-	fmt.Fprintf(w, changeColumns, "REVISION", "AFTER", "BEFORE", "CHANGE", "BYTES", "KEY")
+	fmt.Fprintf(w, changeColumns, "REVISION", "EARLIEST", "LATEST", "CHANGE", "BYTES", "KEY")
 	if err := eachChange(ctx, finder, parts, keys, f.values, func(c keyChange) error { return c.print(w) }); err != nil {
 		return err
 	}

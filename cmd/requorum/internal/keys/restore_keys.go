@@ -43,7 +43,8 @@ func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 		Long: `Compares keys of a past state with the running cluster, shows what it would write, asks, and writes. It
 creates missing keys; --overwrite also resets changed ones.
 
-A deleted KEY gets its last value. To put back many keys, give --prefix, and --at with a time before the mistake.
+A deleted KEY gets its last value. For an overwritten KEY, it first prints the command that puts the previous value
+back; run that command. To put back many keys, give --prefix, and --at with a time before the mistake.
 
 It always skips keys with a lease, and Patroni's keys (except "config"). If a key changes during the run, or its old
 value is unknown, it skips that key and exits with 3.
@@ -210,7 +211,7 @@ func (r *keysRun) compare(ctx context.Context, point state.Point) (keysPlan, err
 	return keysPlan{request: request, steps: steps, mayLackSteps: mayLackSteps}, err
 }
 
-// show prints the steps. If keys come from the newest backup only by default, it also offers a better state.
+// show prints the steps. If no state was named, it also offers a better one than the default.
 func (r *keysRun) show(ctx context.Context, plan keysPlan, d writeDecision) error {
 	if err := showSteps(r.target.App, plan.steps, d.action); err != nil {
 		return err
@@ -222,9 +223,16 @@ func (r *keysRun) show(ctx context.Context, plan keysPlan, d writeDecision) erro
 		}
 	}
 
-	if r.flags.writesFromNewestBackup() {
+	if r.offerPreviousValue(ctx, plan, d) {
+		return nil
+	}
+
+	if r.flags.writesFromNewestBackup() && !r.flags.undoesLastChange(plan) {
 		correct := func(ref string) advice.Choice { return offerCorrection(r.flags, d, ref) }
 		offerBetterState(ctx, r.target, r.finder, r.repo, plan.request, correct)
+	}
+	if d.action == nothingToWrite {
+		r.target.PrintNote("nothing to write. To find another state for --at: %s", spellLog(r.target))
 	}
 	return nil
 }
@@ -338,8 +346,6 @@ func confirmWrites(ctx context.Context, t *wiring.Target, d writeDecision) error
 	keys := catalog.Count(len(d.writes), "key")
 
 	switch d.action {
-	case nothingToWrite:
-		t.PrintNote("nothing to write. To find another state for --at: %s", spellLog(t))
 	case showOnly:
 		t.PrintNote("would write %s", keys)
 	case writeIfConfirmed:

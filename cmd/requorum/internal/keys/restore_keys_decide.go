@@ -71,6 +71,19 @@ func (f RestoreKeysFlags) writesFromNewestBackup() bool {
 	return f.chooseSource().isDefault() && (hasRanges || f.resets())
 }
 
+// onlyKey returns the key of a call that selects just one, and otherwise "".
+func (f RestoreKeysFlags) onlyKey() string {
+	if len(f.keys) != 1 || len(f.Prefixes) > 0 {
+		return ""
+	}
+	return f.keys[0]
+}
+
+// undoesLastChange reports whether a plan gives the only key its previous value, so that no state is better.
+func (f RestoreKeysFlags) undoesLastChange(plan keysPlan) bool {
+	return f.onlyKey() != "" && slices.ContainsFunc(plan.steps, restorekeys.Step.UndoesLastChange)
+}
+
 // A keysPlan is the comparison of the past with the running cluster.
 type keysPlan struct {
 	request restorekeys.Request

@@ -3,6 +3,7 @@ package keys
 import (
 	"context"
 	"fmt"
+	"strconv"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
@@ -19,7 +20,7 @@ import (
 // noteDefaultStates prints from which states the keys come.
 func noteDefaultStates(t *wiring.Target, r restorekeys.Request) {
 	if len(r.Ranges) > 0 {
-		t.PrintNote("%s", r.Point)
+		t.PrintNote("comparing with %s", r.Point)
 	}
 
 	for _, m := range r.Missing {
@@ -50,6 +51,34 @@ func spellLog(t *wiring.Target, flags ...advice.Flag) string {
 	return t.Spell(advice.Run("log", t.Cluster.Name).With(flags...).Command)
 }
 
+// offerPreviousValue offers the command that undoes the last change of the only key, unless the plan does that. It
+// reports whether it has.
+func (r *keysRun) offerPreviousValue(ctx context.Context, plan keysPlan, d writeDecision) bool {
+	key := r.flags.onlyKey()
+	if key == "" || !r.flags.chooseSource().isDefault() || r.flags.undoesLastChange(plan) {
+		return false
+	}
+
+	revision, err := plan.request.FindPrevious(ctx, r.finder, r.client, key)
+	if err != nil || revision == 0 { // the caller offers the log instead
+		return false
+	}
+
+	shown := state.ShowKey(key)
+	switch {
+	case len(plan.steps) == 0:
+		r.target.PrintNote("nothing to write: that backup already has the present value of %s", shown)
+	case d.action == nothingToWrite:
+		r.target.PrintNote("nothing to write")
+	default:
+		r.target.PrintNote("warning: this undoes more than the last change of %s", shown)
+	}
+
+	previous := advice.Repeat(advice.At(strconv.FormatInt(revision, 10)), advice.Switch("--overwrite"))
+	printInstead(r.target.App, previous.Noting("undoes the last change of "+shown))
+	return true
+}
+
 // offerCorrection returns the present call for the state ref, in a form that also works after this call.
 func offerCorrection(f RestoreKeysFlags, d writeDecision, ref string) advice.Choice {
 	const result = "puts the keys back as they were just before the deletion"
@@ -73,7 +102,8 @@ func offerBetterState(ctx context.Context, t *wiring.Target, finder *state.Finde
 
 	switch p := r.Point; {
 	case ref == "" && finder.Captured(ctx, p.Revision).Ref(p.Backup) != p.ID:
-		t.PrintNote("warning: later values were captured, and need --at and --overwrite; to find their revision: %s",
+		t.PrintNote("warning: keys were written after this backup. For their later values, choose a revision for "+
+			"--at: %s",
 			spellLog(t, advice.Flag{Name: "--since", Value: p.ID}))
 	case ref == "", ref == p.ID:
 	case mass != nil:

@@ -39,7 +39,7 @@ func (t *Target) FinderIn(ctx context.Context, repo *repository.Repository) (*st
 	f.Create, f.Progress, f.Say = t.Spool().Create, BarsOnly{Reporter: t.Reporter}, t.PrintNote
 	f.Live = func(ctx context.Context) (*state.Source, error) {
 		if len(t.Cluster.Endpoints) == 0 {
-			return nil, errors.New("reading the running cluster needs endpoints from a configuration")
+			return nil, errors.New("without a configuration, only the store is read")
 		}
 		return state.Running(ctx, t.Dial)
 	}
@@ -85,6 +85,8 @@ func (t *Target) FindPointIn(ctx context.Context, repo *repository.Repository, r
 	switch {
 	case r.Undoes && point.Partial(): // its revisions are not those of the cluster
 		t.PrintNote("%s", state.JoinNotes("going back to the keys that were saved as "+point.ID, point.Note))
+	case r.Writes && !r.Whole:
+		t.PrintNote("comparing with %s", point)
 	case !r.Whole:
 		t.PrintNote("%s", point)
 	case point.Note != "":
