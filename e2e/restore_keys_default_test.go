@@ -60,7 +60,7 @@ func TestMissingKeyGetsItsLastValue(t *testing.T) {
 
 	// A key that exists needs no state before its deletion.
 	etcdtest.Put(t, client, "/app/01", "changed")
-	if r := putBack("/app/01"); strings.Contains(r.Stderr, "try:") {
+	if r := putBack("/app/01"); len(command.Offers(r.Stderr)) > 0 {
 		t.Errorf("it offers a command that would write nothing: %s", r)
 	}
 
@@ -91,6 +91,7 @@ func TestOverwrittenKeyLeadsToItsPreviousValue(t *testing.T) {
 	}
 
 	etcdtest.Put(t, client, "/app/01", "oops")
+	putBack("--overwrite", "--plan").Exits(t, command.ExitOK, "4 bytes now, and will have 1 byte")
 	if r := putBack("--overwrite"); strings.Contains(r.Stderr, "warning") {
 		t.Errorf("it warns, although the backup has the previous value: %s", r)
 	}
@@ -104,12 +105,12 @@ func TestOverwrittenKeyLeadsToItsPreviousValue(t *testing.T) {
 
 	spoil("before a backup of the mistake")
 	s.backup()
-	follow(putBack("--overwrite").Exits(t, command.ExitOK, "present value"), "before a backup of the mistake")
+	follow(putBack("--overwrite").Exits(t, command.ExitOK, "not put back yet"), "before a backup of the mistake")
 	s.expectValue("/app/02", "stays")
 
 	spoil("compacted")
 	etcdtest.Compact(t, client, etcdtest.Revision(t, client))
-	if r := putBack(); strings.Contains(r.Stderr, "try:") {
+	if r := putBack(); len(command.Offers(r.Stderr)) > 0 {
 		t.Errorf("it offers a value that nothing has: %s", r)
 	}
 }

@@ -17,7 +17,7 @@ In an outage:
   repair        Find the cause, and apply the remedy that loses least
   restore       Rebuild the whole cluster from a backup; --at chooses a time
   rollback      Undo a restore
-  restore-keys  Put deleted keys back (Kubernetes: requorum kube undelete)
+  restore-keys  Put deleted or changed keys back (Kubernetes: kube undelete)
 
 Every day:
   check         Show the status of etcd, its clients and the backups

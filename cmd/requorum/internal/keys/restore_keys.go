@@ -13,7 +13,6 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/etcd/cluster"
-	"github.com/requorum/requorum/internal/history/keydiff"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/recovery/restorekeys"
 	"github.com/requorum/requorum/internal/store/trust"
@@ -39,7 +38,7 @@ func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "restore-keys CLUSTER [KEY]",
 		SuggestFor: []string{"undelete"},
-		Short:      "Put deleted keys back into the running cluster",
+		Short:      "Put deleted or overwritten keys back into the running cluster",
 		Long: `Compares keys of a past state with the running cluster, shows what it would write, asks, and writes. It
 creates missing keys; --overwrite also resets changed ones.
 
@@ -203,78 +202,9 @@ func (r *keysRun) compare(ctx context.Context, point state.Point) (keysPlan, err
 			return keysPlan{}, err
 		}
 	}
-	if source.isDefault() {
-		noteDefaultStates(r.target, request)
-	}
 
 	steps, mayLackSteps, err := restorekeys.Plan(ctx, r.finder, r.client, request)
 	return keysPlan{request: request, steps: steps, mayLackSteps: mayLackSteps}, err
-}
-
-// show prints the steps. If no state was named, it also offers a better one than the default.
-func (r *keysRun) show(ctx context.Context, plan keysPlan, d writeDecision) error {
-	if err := showSteps(r.target.App, plan.steps, d.action); err != nil {
-		return err
-	}
-
-	if len(plan.steps) == 0 && !plan.request.Undo {
-		if err := r.noteUnknownKeys(ctx, plan.request.Point); err != nil {
-			return err
-		}
-	}
-
-	if r.offerPreviousValue(ctx, plan, d) {
-		return nil
-	}
-
-	if r.flags.writesFromNewestBackup() && !r.flags.undoesLastChange(plan) {
-		correct := func(ref string) advice.Choice { return offerCorrection(r.flags, d, ref) }
-		offerBetterState(ctx, r.target, r.finder, r.repo, plan.request, correct)
-	}
-	if d.action == nothingToWrite {
-		r.target.PrintNote("nothing to write. To find another state for --at: %s", spellLog(r.target))
-	}
-	return nil
-}
-
-// noteUnknownKeys warns of each singly named key that a state lacks, because its name may be mistyped, or a prefix.
-func (r *keysRun) noteUnknownKeys(ctx context.Context, point state.Point) error {
-	for _, key := range r.flags.keys {
-		first, err := r.findFirstKey(ctx, point, key)
-		switch {
-		case err != nil:
-			return err
-		case first == "":
-			r.target.PrintNote("warning: that state has no key %s; is it spelled right?", state.ShowKey(key))
-			r.offerEarlierLines(key)
-		case first != key:
-			r.target.PrintNote("warning: that state has no key %s; for the keys that begin with it, give --prefix",
-				state.ShowKey(key))
-		}
-	}
-	return nil
-}
-
-// offerEarlierLines prints how to find a key that was deleted before a restore, because the search ends there.
-func (r *keysRun) offerEarlierLines(key string) {
-	if current, _ := catalog.Current(r.finder.Lines); current.Parent == "" {
-		return
-	}
-
-	log := advice.Run("log", r.target.Cluster.Name, key).With(advice.Flag{Name: "--since", Value: "1"})
-	r.target.PrintNote("if it was deleted before the last restore, this shows when: %s", r.target.Spell(log.Command))
-}
-
-// findFirstKey returns the first key of a state that has a prefix, or "".
-func (r *keysRun) findFirstKey(ctx context.Context, point state.Point, prefix string) (string, error) {
-	keys, err := keydiff.Keys(ctx, r.finder, point, restorekeys.Ranges([]string{prefix}, nil)[0])
-	if err != nil {
-		return "", err
-	}
-	for k, err := range keys {
-		return k.Key, err
-	}
-	return "", nil
 }
 
 // carryOut saves and writes the keys if the decision is to write, and prints the result in any case.
@@ -325,20 +255,6 @@ func printOutcome(t *wiring.Target, f RestoreKeysFlags, point state.Point, steps
 		return errors.Join(err, stepsJSON(t.App, head, steps, done.Results))
 	}
 	return err
-}
-
-// showSteps shows the steps, unless only a program reads them.
-func showSteps(a *cli.App, steps []restorekeys.Step, action writeAction) error {
-	switch {
-	case !a.JSON() && a.IsRemedy && !a.IsDetailed(): // the cause has named the deleted keys
-		isCreated := func(s restorekeys.Step) bool { return s.Skip == "" && s.Action() == "create" }
-		return restorekeys.Show(a.Out, slices.DeleteFunc(slices.Clone(steps), isCreated))
-	case !a.JSON():
-		return restorekeys.Show(a.Out, steps)
-	case action == writeIfConfirmed: // stdout gets the same as JSON at the end
-		return restorekeys.Show(a.Err, steps)
-	}
-	return nil
 }
 
 // confirmWrites announces the decision. If it needs a confirmation, confirmWrites returns an error unless it gets one.

@@ -3,7 +3,6 @@ package keys
 import (
 	"context"
 	"fmt"
-	"strconv"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
@@ -49,34 +48,6 @@ func describeOrigin(t *wiring.Target, p state.Point) string {
 // spellLog returns the command that shows the changes of the cluster.
 func spellLog(t *wiring.Target, flags ...advice.Flag) string {
 	return t.Spell(advice.Run("log", t.Cluster.Name).With(flags...).Command)
-}
-
-// offerPreviousValue offers the command that undoes the last change of the only key, unless the plan does that. It
-// reports whether it has.
-func (r *keysRun) offerPreviousValue(ctx context.Context, plan keysPlan, d writeDecision) bool {
-	key := r.flags.onlyKey()
-	if key == "" || !r.flags.chooseSource().isDefault() || r.flags.undoesLastChange(plan) {
-		return false
-	}
-
-	revision, err := plan.request.FindPrevious(ctx, r.finder, r.client, key)
-	if err != nil || revision == 0 { // the caller offers the log instead
-		return false
-	}
-
-	shown := state.ShowKey(key)
-	switch {
-	case len(plan.steps) == 0:
-		r.target.PrintNote("nothing to write: that backup already has the present value of %s", shown)
-	case d.action == nothingToWrite:
-		r.target.PrintNote("nothing to write")
-	default:
-		r.target.PrintNote("warning: this undoes more than the last change of %s", shown)
-	}
-
-	previous := advice.Repeat(advice.At(strconv.FormatInt(revision, 10)), advice.Switch("--overwrite"))
-	printInstead(r.target.App, previous.Noting("undoes the last change of "+shown))
-	return true
 }
 
 // offerCorrection returns the present call for the state ref, in a form that also works after this call.

@@ -1,0 +1,141 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/history/keydiff"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/recovery/restorekeys"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// This file has what restore-keys prints before it asks.
+
+// show prints the steps. If no state was named, it also offers a better one than the default.
+func (r *keysRun) show(ctx context.Context, plan keysPlan, d writeDecision) error {
+	key, previous := state.ShowKey(r.flags.onlyKey()), r.findPrevious(ctx, plan)
+	if previous > 0 && d.action == nothingToWrite {
+		r.target.PrintNote("%s is not put back yet, because it still exists.", key)
+		r.offerPrevious(previous)
+		return nil
+	}
+
+	if r.flags.chooseSource().isDefault() {
+		noteDefaultStates(r.target, plan.request)
+	}
+	if err := showSteps(r.target.App, plan.steps, d.action); err != nil {
+		return err
+	}
+	if len(plan.steps) == 0 && !plan.request.Undo {
+		if err := r.noteUnknownKeys(ctx, plan.request.Point); err != nil {
+			return err
+		}
+	}
+	if r.flags.onlyKey() != "" && len(d.writes) == 1 && d.action != writeAtOnce {
+		r.noteSizes(d.writes[0])
+	}
+
+	switch {
+	case previous > 0:
+		r.target.PrintNote("warning: this undoes more than the last change of %s.", key)
+		r.offerPrevious(previous)
+	case r.flags.writesFromNewestBackup() && !r.flags.undoesLastChange(plan):
+		correct := func(ref string) advice.Choice { return offerCorrection(r.flags, d, ref) }
+		offerBetterState(ctx, r.target, r.finder, r.repo, plan.request, correct)
+	}
+
+	if d.action == nothingToWrite {
+		r.target.PrintNote("nothing to write. To find another state for --at: %s", spellLog(r.target))
+	}
+	return nil
+}
+
+// findPrevious returns the revision before the last change of the only key. It returns 0 if that state is unknown, if
+// the person has named one, or if the plan undoes that change already.
+func (r *keysRun) findPrevious(ctx context.Context, plan keysPlan) int64 {
+	key := r.flags.onlyKey()
+	if key == "" || !r.flags.chooseSource().isDefault() || r.flags.undoesLastChange(plan) {
+		return 0
+	}
+
+	revision, _ := plan.request.FindPrevious(ctx, r.finder, r.client, key) // without it, the log is offered
+	return revision
+}
+
+// offerPrevious prints the command that gives the only key its value of a revision.
+func (r *keysRun) offerPrevious(revision int64) {
+	if r.target.Quiet {
+		return
+	}
+
+	repeated := advice.Repeat(advice.At(strconv.FormatInt(revision, 10)), advice.Switch("--overwrite"))
+	r.target.PrintNote("To put back the value from before its last change, run:")
+	fmt.Fprintf(r.target.Err, "  %s\n", r.target.Spell(repeated.Command))
+}
+
+// noteSizes prints the sizes of both values of an overwritten key. The values themselves can be secrets.
+func (r *keysRun) noteSizes(s restorekeys.Step) {
+	if s.Before != nil && s.After != nil {
+		r.target.PrintNote("its value has %s now, and will have %s", catalog.Count(int(s.After.ValueSize), "byte"),
+			catalog.Count(int(s.Before.ValueSize), "byte"))
+	}
+}
+
+// noteUnknownKeys warns of each singly named key that a state lacks, because its name may be mistyped, or a prefix.
+func (r *keysRun) noteUnknownKeys(ctx context.Context, point state.Point) error {
+	for _, key := range r.flags.keys {
+		first, err := r.findFirstKey(ctx, point, key)
+		switch {
+		case err != nil:
+			return err
+		case first == "":
+			r.target.PrintNote("warning: that state has no key %s; is it spelled right?", state.ShowKey(key))
+			r.offerEarlierLines(key)
+		case first != key:
+			r.target.PrintNote("warning: that state has no key %s; for the keys that begin with it, give --prefix",
+				state.ShowKey(key))
+		}
+	}
+	return nil
+}
+
+// offerEarlierLines prints how to find a key that was deleted before a restore, because the search ends there.
+func (r *keysRun) offerEarlierLines(key string) {
+	if current, _ := catalog.Current(r.finder.Lines); current.Parent == "" {
+		return
+	}
+
+	log := advice.Run("log", r.target.Cluster.Name, key).With(advice.Flag{Name: "--since", Value: "1"})
+	r.target.PrintNote("if it was deleted before the last restore, this shows when: %s", r.target.Spell(log.Command))
+}
+
+// findFirstKey returns the first key of a state that has a prefix, or "".
+func (r *keysRun) findFirstKey(ctx context.Context, point state.Point, prefix string) (string, error) {
+	keys, err := keydiff.Keys(ctx, r.finder, point, restorekeys.Ranges([]string{prefix}, nil)[0])
+	if err != nil {
+		return "", err
+	}
+	for k, err := range keys {
+		return k.Key, err
+	}
+	return "", nil
+}
+
+// showSteps shows the steps, unless only a program reads them.
+func showSteps(a *cli.App, steps []restorekeys.Step, action writeAction) error {
+	switch {
+	case !a.JSON() && a.IsRemedy && !a.IsDetailed(): // the cause has named the deleted keys
+		isCreated := func(s restorekeys.Step) bool { return s.Skip == "" && s.Action() == "create" }
+		return restorekeys.Show(a.Out, slices.DeleteFunc(slices.Clone(steps), isCreated))
+	case !a.JSON():
+		return restorekeys.Show(a.Out, steps)
+	case action == writeIfConfirmed: // stdout gets the same as JSON at the end
+		return restorekeys.Show(a.Err, steps)
+	}
+	return nil
+}
