@@ -139,7 +139,7 @@ func (d Draft) clusterText(stores []string) string {
 		line("    capture: 5s # while requorum serve runs, it saves each write within this time")
 	}
 	if !d.isForRepair {
-		line("    retention: {hourly: 48, daily: 14, weekly: 8}")
+		line("    retention: {hourly: 48, daily: 14, weekly: 8} # keeps one backup per hour for 48 hours, and so on")
 	}
 	if name := d.Distribution(); name != "" {
 		line("    distribution: %s # it restores etcd itself: requorum restore names the steps", name)
@@ -274,7 +274,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s      # When requorum starts etcd, the log goes to %s.requorum/start.log", comment,
 				safetext.Line(flags.DataDir))
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
-			line("    %s      # These two match only this etcd. They need no editing.", comment)
+			line("    %s      # These two find this etcd by its user and its flags, and no other process.", comment)
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))
 		}

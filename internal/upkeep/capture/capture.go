@@ -175,7 +175,7 @@ func sayInterrupted(err error) slog.Attr {
 }
 
 // errBroken means that the stream cannot be continued, so that a new one begins with a backup.
-var errBroken = errors.New("capture begins again with a backup")
+var errBroken = errors.New("capture restarts by itself, with a new backup")
 
 // errNewID means that another cluster answers than before, as after a restore. The id follows it.
 var errNewID = errors.New("the cluster has the new id")

@@ -1,21 +1,24 @@
 package backups
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
 // This file has the lines below the table of list.
 
-// explainNotes prints the meaning of the words in the column NOTES.
-func explainNotes(a *cli.App, rows []listed) {
-	explainExpiring(a, rows)
+// explainNotes prints the meaning of the words in the column NOTES. The retention is nil unless it is known, and of all
+// rows.
+func explainNotes(a *cli.App, rows []listed, retention *config.Retention) {
+	explainExpiring(a, rows, retention)
 
 	old := findOldLines(rows)
 	if slices.ContainsFunc(rows, func(r listed) bool { return old[r.Line] }) {
@@ -38,7 +41,7 @@ func explainNotes(a *cli.App, rows []listed) {
 }
 
 // explainExpiring prints when the backups are deleted that no rule keeps.
-func explainExpiring(a *cli.App, rows []listed) {
+func explainExpiring(a *cli.App, rows []listed, retention *config.Retention) {
 	var days []time.Time
 	for _, r := range rows {
 		if r.DeleteAt != nil {
@@ -55,8 +58,17 @@ func explainExpiring(a *cli.App, rows []listed) {
 	if last != first {
 		when = "between " + first + " and " + last
 	}
-	a.PrintNote(`"expiring": no retention rule keeps it, so it will be deleted %s, unless you run "requorum keep ID"`,
-		when)
+	a.PrintNote(`"expiring": will be deleted %s, because %s. To keep one, run "requorum keep ID".`, when,
+		describeThinning(retention))
+}
+
+// describeThinning returns why a retention deletes even young backups. The retention can be nil.
+func describeThinning(r *config.Retention) string {
+	if r == nil || r.Within > 0 || r.Hourly == 0 {
+		return "no retention rule keeps it"
+	}
+	return fmt.Sprintf("the retention needs only the newest %s, and at most one per hour",
+		catalog.Count(max(r.Last, r.Minimum, 1), "backup"))
 }
 
 // noteDamage prints the damaged copies of backups that another store still has.

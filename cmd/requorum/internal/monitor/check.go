@@ -188,7 +188,7 @@ func describeBackups(a *cli.App, c *check.Result) string {
 	case a.IsBriefScreen() && c.HasAllStored():
 		return last + ", no unsaved changes"
 	case a.IsBriefScreen():
-		return last + ", changes saved until " + summary.Moment(c.Capture.StoredUntil, cli.Now())
+		return last + ", changes not saved yet since " + summary.Moment(c.Capture.StoredUntil, cli.Now())
 	case isBehind:
 		return last + ", changes stored until " + catalog.Age(age) + " ago"
 	}

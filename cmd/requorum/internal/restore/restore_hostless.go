@@ -33,7 +33,7 @@ type hostlessFlags struct {
 
 func (f *hostlessFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.dataDir, "data-dir", "", "restore into this empty data `DIR`; you stop and start etcd")
+	flags.StringVar(&f.dataDir, "data-dir", "", "restore into this new or empty `DIR`; you stop and start etcd")
 	flags.StringVar(&f.walDir, "wal-dir", "", "with --data-dir: the `DIR` that etcd has as --wal-dir")
 	flags.StringVar(&f.layout.Name, "name", "", "with --data-dir: the `NAME` of the member (default from the backup)")
 	flags.StringVar(&f.layout.PeerURLs, "initial-advertise-peer-urls", "",
