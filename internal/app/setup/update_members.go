@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/app/config"
-	"github.com/requorum/requorum/internal/hosts/discovery"
 )
 
 // updateMembers returns the voters and the kept members: first those that stay, in their order.
@@ -116,10 +115,7 @@ func (m foundMember) setLayout(to *config.Member) {
 		to.Service = config.Service{Systemd: seen.Systemd, StaticPod: config.HostPath(seen.StaticPod), Docker: seen.Docker,
 			Start: seen.Start, Stop: seen.Stop, Status: seen.Status}
 	}
-
-	isFromInit := discovery.IsSameCommand(configured.Stop, seen.Stop) &&
-		discovery.IsSameCommand(configured.Status, seen.Status)
-	if isFromInit {
+	if configured.Stop == seen.Stop && configured.Status == seen.Status { // init has written them
 		to.Service.Start = withProgramOf(seen.Start, to.Service.Start)
 	}
 }

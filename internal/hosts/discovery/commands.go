@@ -74,17 +74,8 @@ func findByDirectory(cwd string, seen, repeated []string) string {
 	return "for p in $(" + findByPattern(pattern+"$") + "); do " + isThere + " && echo $p; done | grep ."
 }
 
-// pgrepHere begins a search in the PID namespace of the shell. It avoids the shell's $$, which a configuration must
-// write as $$$$.
-const pgrepHere = "read -r shell _ </proc/self/stat; pgrep --ns $shell"
-
 // findByPattern returns a command that prints this user's processes whose command line matches. It leaves out those of
 // containers, which can have the same arguments.
 func findByPattern(pattern string) string {
-	return pgrepHere + " --nslist pid " + safetext.Command("-U", strconv.Itoa(os.Geteuid()), "-f", "--", pattern)
-}
-
-// IsSameCommand reports whether a configured command is the discovered one, as any released version writes it.
-func IsSameCommand(configured, discovered string) bool {
-	return strings.Replace(configured, "pgrep --ns $$", pgrepHere, 1) == discovered
+	return "pgrep --ns $$ --nslist pid " + safetext.Command("-U", strconv.Itoa(os.Geteuid()), "-f", "--", pattern)
 }

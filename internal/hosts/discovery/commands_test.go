@@ -87,13 +87,3 @@ func TestCommandsInWorkingDirectory(t *testing.T) {
 		t.Errorf("%s finds %q in another directory", stopped.Status, out)
 	}
 }
-
-func TestCommandOfAnEarlierVersionIsRecognized(t *testing.T) {
-	released := fmt.Sprintf("kill $(pgrep --ns $$ --nslist pid -U %d -f -- etcd)", os.Geteuid())
-	if !IsSameCommand(released, "kill $("+findByPattern("etcd")+")") {
-		t.Error("the command that 61705749 writes is taken for a person's own")
-	}
-	if IsSameCommand(released, "kill $("+findByPattern("other")+")") {
-		t.Error("a command for another etcd is taken for the same")
-	}
-}
