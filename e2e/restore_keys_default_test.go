@@ -9,6 +9,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // expectValue fails the test unless the running cluster has a key with this value.
@@ -105,7 +106,7 @@ func TestOverwrittenKeyLeadsToItsPreviousValue(t *testing.T) {
 
 	spoil("before a backup of the mistake")
 	s.backup()
-	follow(putBack("--overwrite").Exits(t, command.ExitOK, "not put back yet"), "before a backup of the mistake")
+	follow(putBack("--overwrite").Exits(t, command.ExitOK, "keeps its present value"), "before a backup of the mistake")
 	s.expectValue("/app/02", "stays")
 
 	spoil("compacted")
@@ -113,6 +114,22 @@ func TestOverwrittenKeyLeadsToItsPreviousValue(t *testing.T) {
 	if r := putBack(); len(command.Offers(r.Stderr)) > 0 {
 		t.Errorf("it offers a value that nothing has: %s", r)
 	}
+}
+
+func TestOverwrittenKeyNeedsOneCallOnATerminal(t *testing.T) {
+	need.Programs(t, "script")
+	s := newSingleSite(t)
+	s.put(1, 1)
+	s.backup()
+	etcdtest.Put(t, s.Client(t), "/app/01", "good")
+	etcdtest.Put(t, s.Client(t), "/app/01", "oops")
+	const answered = "| script -qec 'requorum restore-keys dcs /app/01' /dev/null"
+
+	s.typed("printf 'no\\nno\\nno\\n' "+answered, command.ExitError)
+	s.expectValue("/app/01", "oops")
+
+	s.typed("echo dcs "+answered, command.ExitOK)
+	s.expectValue("/app/01", "good")
 }
 
 func TestMissingKeyWithoutCapture(t *testing.T) {

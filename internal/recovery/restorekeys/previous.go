@@ -18,24 +18,24 @@ func (s Step) UndoesLastChange() bool {
 	return s.Before.CreateRevision == s.After.CreateRevision && s.Before.Version.Version+1 == s.After.Version.Version
 }
 
-// FindPrevious returns the revision just before the last change of a key that exists. It returns 0 unless that state
-// is known exactly, and a call with Overwrite would write the key from it.
-func (r Request) FindPrevious(ctx context.Context, f *state.Finder, client *cluster.Client, key string) (int64, error) {
+// PlanPrevious returns the request that undoes the last change of a key that exists, and its only step. It returns no
+// steps unless the state before that change is known exactly, and the rules allow the write.
+func (r Request) PlanPrevious(ctx context.Context, f *state.Finder, client *cluster.Client, key string) (Request, []Step,
+	error) {
 	present, err := client.GetKey(ctx, key)
 	if err != nil || present == nil || present.Version == 1 {
-		return 0, err
+		return r, nil, err
 	}
 
-	revision := present.ModRevision - 1
-	point, err := f.Resolve(ctx, state.Request{At: strconv.FormatInt(revision, 10), Writes: true})
+	point, err := f.Resolve(ctx, state.Request{At: strconv.FormatInt(present.ModRevision-1, 10), Writes: true})
 	if err != nil || !point.Exact() {
-		return 0, err
+		return r, nil, err
 	}
 
 	r.Point, r.Ranges, r.Overwrite = point, []dbfile.KeyRange{dbfile.OneKey(key)}, true
 	steps, _, err := Plan(ctx, f, client, r)
 	if err != nil || !slices.ContainsFunc(steps, Step.UndoesLastChange) {
-		return 0, err
+		return r, nil, err
 	}
-	return revision, nil
+	return r, steps, nil
 }

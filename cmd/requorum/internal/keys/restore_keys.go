@@ -39,11 +39,11 @@ func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 		Use:        "restore-keys CLUSTER [KEY]",
 		SuggestFor: []string{"undelete"},
 		Short:      "Put deleted or overwritten keys back into the running cluster",
-		Long: `Compares keys of a past state with the running cluster, shows what it would write, asks, and writes. It
-creates missing keys; --overwrite also resets changed ones.
+		Long: `Compares keys of a past state with the running cluster, shows what it would write, asks, and writes. A
+single KEY gets the value that it had before it was deleted or overwritten.
 
-A deleted KEY gets its last value. For an overwritten KEY, it first prints the command that puts the previous value
-back; run that command. To put back many keys, give --prefix, and --at with a time before the mistake.
+To put back many keys, give --prefix, and --at with a time before the mistake. With --prefix, --at or --yes, it only
+creates missing keys, unless you add --overwrite.
 
 It always skips keys with a lease, and Patroni's keys (except "config"). If a key changes during the run, or its old
 value is unknown, it skips that key and exits with 3.
@@ -83,7 +83,7 @@ the writes. After an interruption, repeat the same command.`,
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
 	wiring.AddAt(cmd, &f.At)
 	flags.Lookup("at").Usage = "take the values from this `POINT`: a revision, a moment such as \"2h ago\", or a " +
-		"backup ID. Default: for one deleted KEY, its last value; otherwise, the newest backup"
+		"backup ID. With --prefix or --overwrite, the default is the newest backup"
 	flags.BoolVar(&f.Overwrite, "overwrite", false, "also reset keys whose value has changed")
 	flags.BoolVar(&f.Exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")
 	flags.StringVar(&f.undo, "undo", "", "undo the restore-keys run that printed this `ID`")
@@ -144,9 +144,13 @@ func RunRestoreKeys(ctx context.Context, env *wiring.Env, f RestoreKeysFlags, na
 	if err != nil {
 		return err
 	}
-	decision := decideWrites(f, plan)
+	previous := run.planPrevious(ctx, plan)
+	if previous != nil && f.proposesPrevious(plan) {
+		plan, previous = *previous, nil
+	}
 
-	if err := run.show(ctx, plan, decision); err != nil {
+	decision := decideWrites(f, plan)
+	if err := run.show(ctx, plan, previous, decision); err != nil {
 		return err
 	}
 	if err := confirmWrites(ctx, t, decision); err != nil {
@@ -205,6 +209,21 @@ func (r *keysRun) compare(ctx context.Context, point state.Point) (keysPlan, err
 
 	steps, mayLackSteps, err := restorekeys.Plan(ctx, r.finder, r.client, request)
 	return keysPlan{request: request, steps: steps, mayLackSteps: mayLackSteps}, err
+}
+
+// planPrevious returns the plan that undoes the last change of the only key. It returns nil if there is no such plan,
+// if the person has named a state, or if the default plan does the same.
+func (r *keysRun) planPrevious(ctx context.Context, byDefault keysPlan) *keysPlan {
+	key := r.flags.onlyKey()
+	if key == "" || !r.flags.chooseSource().isDefault() || r.flags.undoesLastChange(byDefault) {
+		return nil
+	}
+
+	request, steps, _ := byDefault.request.PlanPrevious(ctx, r.finder, r.client, key) // the default plan still works
+	if len(steps) == 0 {
+		return nil
+	}
+	return &keysPlan{request: request, steps: steps, isPrevious: true}
 }
 
 // carryOut saves and writes the keys if the decision is to write, and prints the result in any case.

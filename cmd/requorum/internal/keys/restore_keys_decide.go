@@ -84,12 +84,19 @@ func (f RestoreKeysFlags) undoesLastChange(plan keysPlan) bool {
 	return f.onlyKey() != "" && slices.ContainsFunc(plan.steps, restorekeys.Step.UndoesLastChange)
 }
 
+// proposesPrevious reports whether the previous value of the only key takes the place of a plan. A person has to
+// confirm that, because a repeated call would swap two values.
+func (f RestoreKeysFlags) proposesPrevious(byDefault keysPlan) bool {
+	return f.mayAsk() && decideWrites(f, byDefault).action == nothingToWrite
+}
+
 // A keysPlan is the comparison of the past with the running cluster.
 type keysPlan struct {
 	request restorekeys.Request
 	steps   []restorekeys.Step // one for each key that differs, also if it is skipped
 	// mayLackSteps means that only an earlier state than the one asked for is known, so further keys can differ.
 	mayLackSteps bool
+	isPrevious   bool // it undoes the last change of the only key, instead of the default
 }
 
 // A writeAction is what follows after the plan was shown.

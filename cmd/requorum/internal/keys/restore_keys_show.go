@@ -16,18 +16,21 @@ import (
 
 // This file has what restore-keys prints before it asks.
 
-// show prints the steps. If no state was named, it also offers a better one than the default.
-func (r *keysRun) show(ctx context.Context, plan keysPlan, d writeDecision) error {
-	key, previous := state.ShowKey(r.flags.onlyKey()), r.findPrevious(ctx, plan)
-	if previous > 0 && d.action == nothingToWrite {
-		r.target.PrintNote("%s is not put back yet, because it still exists.", key)
-		r.offerPrevious(previous)
+// show prints the steps. If no state was named, it also offers a better one than the default, such as that of
+// previous, which can be nil.
+func (r *keysRun) show(ctx context.Context, plan keysPlan, previous *keysPlan, d writeDecision) error {
+	key := state.ShowKey(r.flags.onlyKey())
+	switch {
+	case previous != nil && d.action == nothingToWrite:
+		r.target.PrintNote("nothing to write: %s exists, and keeps its present value.", key)
+		r.offerPrevious(*previous)
 		return nil
-	}
-
-	if r.flags.chooseSource().isDefault() {
+	case plan.isPrevious:
+		r.target.PrintNote("%s gets the value that it had before its last change", key)
+	case r.flags.chooseSource().isDefault():
 		noteDefaultStates(r.target, plan.request)
 	}
+
 	if err := showSteps(r.target.App, plan.steps, d.action); err != nil {
 		return err
 	}
@@ -41,9 +44,9 @@ func (r *keysRun) show(ctx context.Context, plan keysPlan, d writeDecision) erro
 	}
 
 	switch {
-	case previous > 0:
+	case previous != nil:
 		r.target.PrintNote("warning: this undoes more than the last change of %s.", key)
-		r.offerPrevious(previous)
+		r.offerPrevious(*previous)
 	case r.flags.writesFromNewestBackup() && !r.flags.undoesLastChange(plan):
 		correct := func(ref string) advice.Choice { return offerCorrection(r.flags, d, ref) }
 		offerBetterState(ctx, r.target, r.finder, r.repo, plan.request, correct)
@@ -55,25 +58,14 @@ func (r *keysRun) show(ctx context.Context, plan keysPlan, d writeDecision) erro
 	return nil
 }
 
-// findPrevious returns the revision before the last change of the only key. It returns 0 if that state is unknown, if
-// the person has named one, or if the plan undoes that change already.
-func (r *keysRun) findPrevious(ctx context.Context, plan keysPlan) int64 {
-	key := r.flags.onlyKey()
-	if key == "" || !r.flags.chooseSource().isDefault() || r.flags.undoesLastChange(plan) {
-		return 0
-	}
-
-	revision, _ := plan.request.FindPrevious(ctx, r.finder, r.client, key) // without it, the log is offered
-	return revision
-}
-
-// offerPrevious prints the command that gives the only key its value of a revision.
-func (r *keysRun) offerPrevious(revision int64) {
+// offerPrevious prints the command that carries out a result of [keysRun.planPrevious].
+func (r *keysRun) offerPrevious(previous keysPlan) {
 	if r.target.Quiet {
 		return
 	}
 
-	repeated := advice.Repeat(advice.At(strconv.FormatInt(revision, 10)), advice.Switch("--overwrite"))
+	revision := strconv.FormatInt(previous.request.Point.Revision, 10)
+	repeated := advice.Repeat(advice.At(revision), advice.Switch("--overwrite"))
 	r.target.PrintNote("To put back the value from before its last change, run:")
 	fmt.Fprintf(r.target.Err, "  %s\n", r.target.Spell(repeated.Command))
 }
