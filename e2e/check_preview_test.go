@@ -82,7 +82,7 @@ func TestStatusSaysIfAllChangesAreSaved(t *testing.T) {
 	expect("no unsaved changes")
 
 	s.put(12, 12)
-	expect("changes not saved yet")
+	expect("changes saved up to")
 }
 
 func (s *site) startOnTerminal(arguments string) *command.Command {

@@ -106,7 +106,7 @@ func (c *Cluster) String() string {
 	text := fmt.Sprintf("found an etcd cluster with %s: %s", catalog.Count(len(names), "member"),
 		strings.Join(names, ", "))
 	if len(names) == 1 {
-		text = fmt.Sprintf("found an etcd cluster; its only member is named %q", names[0])
+		text = "found an etcd cluster with 1 member"
 	}
 	if len(here) < len(names) && len(here) > 0 {
 		text += "; on this machine: " + strings.Join(here, ", ")

@@ -139,7 +139,7 @@ func (d Draft) clusterText(stores []string) string {
 		line("    capture: 5s # while requorum serve runs, it saves each write within this time")
 	}
 	if !d.isForRepair {
-		line("    retention: {hourly: 48, daily: 14, weekly: 8} # keeps one backup per hour for 48 hours, and so on")
+		line("    retention: {within: 1d, hourly: 48, daily: 14, weekly: 8} # keeps all for 1 day, then 1 per hour, ...")
 	}
 	if name := d.Distribution(); name != "" {
 		line("    distribution: %s # it restores etcd itself: requorum restore names the steps", name)
@@ -271,10 +271,13 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 				inlineMap("systemd", s.Systemd, "static_pod", s.StaticPod, "docker", s.Docker))
 		default:
 			line("    %s    service: # etcd was started by hand; a restore uses these commands", comment)
+			line("    %s      # Once etcd has a systemd unit, replace all three by \"systemd: UNIT\".", comment)
 			line("    %s      # When requorum starts etcd, the log goes to %s.requorum/start.log", comment,
 				safetext.Line(flags.DataDir))
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
-			line("    %s      # These two find this etcd by its user and its flags, and no other process.", comment)
+			if strings.Contains(s.Stop, "$$") {
+				line("    %s      # These two find only this etcd, by its user and flags. $$$$ is the shell's $$.", comment)
+			}
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))
 		}

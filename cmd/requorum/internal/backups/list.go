@@ -120,16 +120,13 @@ func runList(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
 		return partly
 	}
 	a.PrintNote("%s", commonFacts(a, rows))
-	if len(targets) > 1 {
-		explainNotes(a, rows, nil)
-		return partly
-	}
-
-	explainNotes(a, rows, targets[0].Cluster.Retention)
-	noteDamage(a, snaps)
-	noteLines(a, rows)
-	if unread == nil {
-		noteRanges(ctx, a, repo, snaps, early)
+	explainNotes(a, rows)
+	if len(targets) == 1 {
+		noteDamage(a, snaps)
+		noteLines(a, rows)
+		if unread == nil {
+			noteRanges(ctx, a, repo, snaps, early)
+		}
 	}
 	return partly
 }

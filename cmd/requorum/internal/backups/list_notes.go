@@ -1,24 +1,22 @@
 package backups
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
 // This file has the lines below the table of list.
 
-// explainNotes prints the meaning of the words in the column NOTES. The retention is nil unless it is known, and of all
-// rows.
-func explainNotes(a *cli.App, rows []listed, retention *config.Retention) {
-	explainExpiring(a, rows, retention)
+// explainNotes prints the meaning of the words in the column NOTES.
+func explainNotes(a *cli.App, rows []listed) {
+	explainExpiring(a, rows)
 
 	old := findOldLines(rows)
 	if slices.ContainsFunc(rows, func(r listed) bool { return old[r.Line] }) {
@@ -41,11 +39,12 @@ func explainNotes(a *cli.App, rows []listed, retention *config.Retention) {
 }
 
 // explainExpiring prints when the backups are deleted that no rule keeps.
-func explainExpiring(a *cli.App, rows []listed, retention *config.Retention) {
+func explainExpiring(a *cli.App, rows []listed) {
 	var days []time.Time
+	var marked listed
 	for _, r := range rows {
 		if r.DeleteAt != nil {
-			days = append(days, *r.DeleteAt)
+			days, marked = append(days, *r.DeleteAt), r
 		}
 	}
 	if len(days) == 0 {
@@ -58,17 +57,8 @@ func explainExpiring(a *cli.App, rows []listed, retention *config.Retention) {
 	if last != first {
 		when = "between " + first + " and " + last
 	}
-	a.PrintNote(`"expiring": will be deleted %s, because %s. To keep one, run "requorum keep ID".`, when,
-		describeThinning(retention))
-}
-
-// describeThinning returns why a retention deletes even young backups. The retention can be nil.
-func describeThinning(r *config.Retention) string {
-	if r == nil || r.Within > 0 || r.Hourly == 0 {
-		return "no retention rule keeps it"
-	}
-	return fmt.Sprintf("the retention needs only the newest %s, and at most one per hour",
-		catalog.Count(max(r.Last, r.Minimum, 1), "backup"))
+	a.PrintNote(`"expiring": no retention rule keeps it, so it will be deleted %s. To keep it: %s`, when,
+		a.Spell(advice.Run("keep", marked.Cluster, "ID").Command))
 }
 
 // noteDamage prints the damaged copies of backups that another store still has.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/internal/app/config"
 )
 
 // The list of a cluster that was restored, verified and drilled fits a terminal of 80 columns.
@@ -37,24 +36,5 @@ func TestListFits(t *testing.T) {
 	const want = "2 backups of payments in stores main and offsite, encrypted"
 	if got := commonFacts(&cli.App{}, []listed{row, row}); got != want {
 		t.Errorf("in common: %q, want %q", got, want)
-	}
-}
-
-// The rule of one backup per hour is named only if no other rule can keep more.
-func TestThinningNamesOnlyTrueRules(t *testing.T) {
-	const unspecific = "no retention rule keeps it"
-	for _, test := range []struct {
-		retention *config.Retention
-		want      string
-	}{
-		{nil, unspecific},
-		{&config.Retention{Last: 5, Minimum: 3}, unspecific},
-		{&config.Retention{Hourly: 48, Within: config.Duration(time.Hour)}, unspecific},
-		{&config.Retention{Hourly: 48, Minimum: 3}, "newest 3 backups, and at most one per hour"},
-		{&config.Retention{Hourly: 48, Minimum: 3, Last: 10}, "newest 10 backups"},
-	} {
-		if got := describeThinning(test.retention); !strings.Contains(got, test.want) {
-			t.Errorf("%+v: %q, want %q", test.retention, got, test.want)
-		}
 	}
 }

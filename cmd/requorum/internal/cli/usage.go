@@ -58,7 +58,7 @@ func (a *App) MissingArgument(cmd *cobra.Command, argument string) error {
 	names, _ := a.ClusterNames(cmd) // the corrected command reports a store that fails
 	if len(names) == 0 {
 		if _, err := config.Find(a.ConfigFile); err != nil && !a.HasSourceFlags(cmd) {
-			return Usage("%s; %v", text, SuggestStore(cmd.Flags(), err))
+			return Usage("%v", SuggestStore(cmd.Flags(), err))
 		}
 		return Usage("%s", text)
 	}

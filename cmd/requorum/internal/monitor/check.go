@@ -18,7 +18,6 @@ import (
 	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/monitor/health"
-	"github.com/requorum/requorum/internal/recovery/summary"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/sys/notice"
 	"github.com/requorum/requorum/internal/text/advice"
@@ -188,7 +187,7 @@ func describeBackups(a *cli.App, c *check.Result) string {
 	case a.IsBriefScreen() && c.HasAllStored():
 		return last + ", no unsaved changes"
 	case a.IsBriefScreen():
-		return last + ", changes not saved yet since " + summary.Moment(c.Capture.StoredUntil, cli.Now())
+		return last + ", changes saved up to " + catalog.Age(age) + " ago"
 	case isBehind:
 		return last + ", changes stored until " + catalog.Age(age) + " ago"
 	}
@@ -253,7 +252,8 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 // describeReadiness returns the parts of a result. A screen gets only the age, if no part needs attention.
 func describeReadiness(a *cli.App, r *readiness.Result) string {
 	if proven := r.ProvenAt(); a.IsBriefScreen() && !proven.IsZero() {
-		return "readiness for a restore: ok when last tested, " + catalog.Age(max(0, cli.Now().Sub(proven))) + " ago"
+		return fmt.Sprintf("ready for a restore, as tested %s ago (test again: %s)",
+			catalog.Age(max(0, cli.Now().Sub(proven))), a.Spell(advice.CheckConfig().Command))
 	}
 	return "readiness: " + r.Describe(a.Complete, cli.Now())
 }

@@ -47,7 +47,7 @@ if it is invalid, you get an alert, and the old settings stay.
 Without a configuration, give --store; --schedule sets the times. Old backups are then deleted only if you give --keep.
 
 SIGTERM or Ctrl-C stops it, with exit code 0. It waits up to a minute for running work (setting: serve.grace).`,
-		Example: "  requorum serve --store /backups --schedule @hourly --keep hourly=48,daily=14",
+		Example: "  requorum serve --store /backups --keep within=1d,hourly=48,daily=14",
 		Args:    cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runServe(cmd.Context(), env, f, strings.Join(args, ""))
