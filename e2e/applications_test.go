@@ -164,5 +164,5 @@ func TestApplicationCommands(t *testing.T) {
 	s.configure()
 	s.lose()
 	s.run("restore", "dcs", "--yes", "--agent-deadline", "3s").Exits(t, command.ExitAgents, "command insert: FAILED",
-		address, "after_restore in a configuration file can do that")
+		address, "configure after_restore")
 }

@@ -82,7 +82,10 @@ func TestStatusSaysIfAllChangesAreSaved(t *testing.T) {
 	expect("no unsaved changes")
 
 	s.put(12, 12)
-	expect("changes saved up to")
+	expect("not saved yet")
+
+	s.lose()
+	expect("changes saved until")
 }
 
 func (s *site) startOnTerminal(arguments string) *command.Command {

@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // TestCompactedRevisions has revisions between two backups that are in neither. The gap is shown everywhere, and get
@@ -98,5 +100,23 @@ func (s *site) serveAPI() (api func(method, path string) string) {
 			return ""
 		}
 		return string(body)
+	}
+}
+
+// A terminal gets the times that can be restored, and a pipe the revisions, too.
+func TestListGivesRangesInTimes(t *testing.T) {
+	need.Programs(t, "script")
+	s := newSingleSite(t)
+	s.put(1, 1)
+	s.backup()
+	taken := time.Now().Unix()
+	until(t, "the next second", func() bool { return time.Now().Unix() > taken })
+	last := s.put(2, 2)
+	s.backup()
+
+	s.run("list", "dcs").Exits(t, command.ExitOK, "any time from", fmt.Sprint("any revision from 1 to ", last))
+	shown := s.startOnTerminal("list dcs").Wait(t).Exits(t, command.ExitOK, "any time from")
+	if strings.Contains(shown.Stdout, "any revision") {
+		t.Errorf("the terminal shows two ranges for one:\n%s", shown)
 	}
 }

@@ -19,6 +19,9 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
+// settingsURL is the page of the manual about the configuration.
+const settingsURL = "https://github.com/requorum/requorum/blob/main/docs/reference/configuration.md"
+
 // A Draft is a configuration that init writes.
 type Draft struct {
 	config.Flags
@@ -60,7 +63,7 @@ func (d Draft) Text() string {
 	if d.isForRepair {
 		line("# Written by requorum repair on %s. The next repair replaces it, unless you edit it.", d.Host)
 	} else {
-		line(released.InitMark+" on %s. docs/reference/configuration.md explains all settings.", d.Host)
+		line(released.InitMark+" on %s. All settings: %s", d.Host, settingsURL)
 	}
 	var names []string
 	for i := range d.Stores {
@@ -276,7 +279,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 				safetext.Line(flags.DataDir))
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
 			if strings.Contains(s.Stop, "$$") {
-				line("    %s      # These two find only this etcd, by its user and flags. $$$$ is the shell's $$.", comment)
+				line("    %s      # These two find only this etcd, and need no editing. (This file reads $$ as $.)", comment)
 			}
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))

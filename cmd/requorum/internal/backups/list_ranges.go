@@ -126,19 +126,25 @@ func noteRanges(ctx context.Context, a *cli.App, repo *repository.Repository, sn
 
 	a.PrintNote("with restore --at, you can also go back to:")
 	for _, r := range shown {
-		a.PrintNote("  %s", describeRange(r, cli.Now()))
+		a.PrintNote("  %s", describeRange(a, r))
 	}
 	if len(shown) < len(ranges) {
 		a.PrintNote("--ranges shows the earlier revisions, and the gaps")
 	}
 }
 
-// describeRange returns the revisions of a range, and its times if it has a duration.
-func describeRange(r catalog.Range, now time.Time) string {
+// describeRange returns the revisions of a range, and its times if it has a duration. A screen then gets only the times,
+// because the revisions can reach further back.
+func describeRange(a *cli.App, r catalog.Range) string {
 	revisions := fmt.Sprintf("any revision from %d to %d", r.First, r.Last)
 	if r.From.IsZero() || !r.From.Before(r.Until) {
 		return revisions
 	}
-	return fmt.Sprintf("any time from %s to %s,\n    or %s", summary.Moment(r.From, now), summary.Moment(r.Until, now),
-		revisions)
+
+	now := cli.Now()
+	times := fmt.Sprintf("any time from %s to %s", summary.Moment(r.From, now), summary.Moment(r.Until, now))
+	if a.IsBriefScreen() {
+		return times
+	}
+	return times + ",\n    or " + revisions
 }

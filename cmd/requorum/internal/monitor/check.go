@@ -18,6 +18,7 @@ import (
 	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/recovery/summary"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/sys/notice"
 	"github.com/requorum/requorum/internal/text/advice"
@@ -186,8 +187,10 @@ func describeBackups(a *cli.App, c *check.Result) string {
 	switch {
 	case a.IsBriefScreen() && c.HasAllStored():
 		return last + ", no unsaved changes"
+	case a.IsBriefScreen() && c.Serving == health.ServingYes:
+		return last + ", changes of the last " + catalog.Age(age) + " not saved yet"
 	case a.IsBriefScreen():
-		return last + ", changes saved up to " + catalog.Age(age) + " ago"
+		return last + ", changes saved until " + summary.Moment(c.Capture.StoredUntil, cli.Now())
 	case isBehind:
 		return last + ", changes stored until " + catalog.Age(age) + " ago"
 	}
@@ -230,7 +233,9 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 		safetext.Linef(out, "not checked: %s", c.Unseen)
 	}
 	if r := c.Readiness; r != nil && !a.UsesFlags() {
-		safetext.Linef(out, "%s", describeReadiness(a, r))
+		if text := describeReadiness(a, r); text != "" {
+			safetext.Linef(out, "%s", text)
+		}
 	}
 	for _, m := range c.Members {
 		role := ""
@@ -249,13 +254,22 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 	showAgents(a, c.Agents)
 }
 
-// describeReadiness returns the parts of a result. A screen gets only the age, if no part needs attention.
+// describeReadiness returns the parts of a result. If no part needs attention, a screen gets at most the age.
 func describeReadiness(a *cli.App, r *readiness.Result) string {
 	if proven := r.ProvenAt(); a.IsBriefScreen() && !proven.IsZero() {
-		return fmt.Sprintf("ready for a restore, as tested %s ago (test again: %s)",
-			catalog.Age(max(0, cli.Now().Sub(proven))), a.Spell(advice.CheckConfig().Command))
+		return describeOldProof(a, cli.Now().Sub(proven))
 	}
 	return "readiness: " + r.Describe(a.Complete, cli.Now())
+}
+
+// describeOldProof returns a note about the age of a proof that a restore would work, or "" if it needs no action.
+func describeOldProof(a *cli.App, age time.Duration) string {
+	const recent = 48 * time.Hour // the daily check stays below it
+	if age <= recent {
+		return ""
+	}
+	return fmt.Sprintf("note: whether a restore would work was last checked %s ago; to check it now: %s",
+		catalog.Age(age), a.Spell(advice.CheckConfig().Command))
 }
 
 // describeUntried returns which parts of a restore were not tried, or "". Only a configuration can try them.

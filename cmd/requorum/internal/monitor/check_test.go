@@ -3,6 +3,7 @@ package monitor
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
@@ -37,5 +38,15 @@ patroni main: its nodes follow one leader
 	showCheck(a, c, false)
 	if got := out.String(); !strings.Contains(got, "requorum restore dcs") || !strings.Contains(got, "registered anew") {
 		t.Errorf("-v must add the exact command, and the checks:\n%s", got)
+	}
+}
+
+func TestOnlyAnOldProofOfReadinessIsNoted(t *testing.T) {
+	a := &cli.App{}
+	if got := describeOldProof(a, 25*time.Hour); got != "" {
+		t.Errorf("a daily check that is an hour late gets the note %q", got)
+	}
+	if got := describeOldProof(a, 30*24*time.Hour); !strings.Contains(got, "config check") {
+		t.Errorf("the proof of last month gets the note %q", got)
 	}
 }

@@ -115,8 +115,7 @@ func logPlan(ctx context.Context, t *wiring.Target, from wiring.SourceFlags) {
 
 	if r := cl.Retention; r != nil {
 		keep := strings.Join(from.Keep, ",")
-		log.Info("will delete the backups that no rule keeps", "keep", keep,
-			"minimum", r.Minimum, "delete_after", r.DeleteAfter.String(), "changes", r.Changes.String(),
+		log.Info("will delete the backups that no rule keeps", "keep", keep, "minimum", r.Minimum,
 			onscreen.Say("will keep backups by the rules %s, and never fewer than %d", keep, r.Minimum))
 	} else {
 		log.Info("will delete nothing, because there is no --keep")

@@ -41,7 +41,7 @@ func (e ending) nextSteps(a *cli.App) []nextStep {
 	case e.flags.cron:
 		return append(steps, nextStep{"crontab -e", "add these lines:"})
 	case !e.Service:
-		return append(steps, nextStep{program + "serve", "backs up every hour; run it as a service"})
+		return append(steps, nextStep{program + "serve", "backs up every hour, as long as it runs"})
 	case e.Restore && !e.hasTriedTimer:
 		return append(steps, nextStep{program + "init " + e.Cluster + " --daily-check",
 			"check daily whether a restore would work"})
