@@ -274,12 +274,12 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 				inlineMap("systemd", s.Systemd, "static_pod", s.StaticPod, "docker", s.Docker))
 		default:
 			line("    %s    service: # etcd was started by hand; a restore uses these commands", comment)
-			line("    %s      # Once etcd has a systemd unit, replace all three by \"systemd: UNIT\".", comment)
+			line("    %s      # Once etcd has a systemd unit, replace start, stop and status by \"systemd: UNIT\".", comment)
 			line("    %s      # When requorum starts etcd, the log goes to %s.requorum/start.log", comment,
 				safetext.Line(flags.DataDir))
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
 			if strings.Contains(s.Stop, "$$") {
-				line("    %s      # These two find only this etcd, and need no editing. (This file reads $$ as $.)", comment)
+				line("    %s      # stop and status find only this etcd. Their four dollar signs are intended.", comment)
 			}
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))

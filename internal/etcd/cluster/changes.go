@@ -97,7 +97,7 @@ func (c *Client) Revision(ctx context.Context, endpoint string, past int64) (rev
 	if err != nil {
 		return 0, err
 	}
-	err = c.call(ctx, e, "revision", c.options.DialTimeout, func(ctx context.Context) error {
+	err = c.call(ctx, e, "read the revision", c.options.DialTimeout, func(ctx context.Context) error {
 		answer, err := pb.NewKVClient(e.conn).Range(ctx,
 			&pb.RangeRequest{Key: []byte("health"), CountOnly: true, Revision: past, Serializable: past > 0})
 		revision = answer.GetHeader().GetRevision()

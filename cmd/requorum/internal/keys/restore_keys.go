@@ -42,8 +42,8 @@ func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 		Long: `Compares keys of a past state with the running cluster, shows what it would write, asks, and writes. A
 single KEY gets the value that it had before it was deleted or overwritten.
 
-To put back many keys, give --prefix, and --at with a time before the mistake. With --prefix or --at, it only creates
-missing keys, unless you add --overwrite.
+To put back many keys, give --prefix, and --at with a time before the mistake. That only creates missing keys;
+--overwrite also resets changed ones.
 
 It always skips keys with a lease, and Patroni's keys (except "config"). If a key changes during the run, or its old
 value is unknown, it skips that key and exits with 3.
@@ -90,7 +90,7 @@ the writes. After an interruption, repeat the same command.`,
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept keys from a backup of another cluster")
 	flags.BoolVar(&f.IgnoreQuota, "ignore-quota", false, "write the keys even if they could fill etcd's quota")
 	cli.AddPlan(cmd, &f.dryRun, "only show what would be written")
-	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask; a key that exists is then only replaced with --overwrite")
+	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask; to replace a key that exists, add --overwrite")
 	f.from.AddCluster(cmd)
 	return cmd
 }

@@ -38,7 +38,7 @@ func NewServeCommand(env *wiring.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve [CLUSTER]",
 		Short: "Run scheduled backups and drills, with alerts, metrics and a status page",
-		Long: `Takes backups on a schedule, and saves every write between them (setting: capture). It also watches
+		Long: `Takes backups on a schedule, and saves every write between them. It also watches
 etcd, and serves a status page, metrics and a JSON API.
 
 After init, it needs no flags. The schedule is schedules.snapshot in the configuration file. SIGHUP reloads that file;

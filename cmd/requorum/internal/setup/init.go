@@ -52,11 +52,11 @@ or a restore.
 
 If you repeat it, it does only what is left; keys and settings stay. A new name adds a cluster, by default with the
 stores and keys of the first one.`,
-		Example: `  requorum init dcs
-  requorum init dcs --store /mnt/backups --encrypt
-  requorum init dcs --store s3://backups --encrypt --share-secrets --daily-check
-  requorum init dcs --statefulset db/etcd --image registry.example/requorum:1
-  requorum init dcs --endpoints https://10.0.0.1:2379 \
+		Example: `  requorum init
+  requorum init --store /mnt/backups --encrypt
+  requorum init --store s3://backups --encrypt --share-secrets --daily-check
+  requorum init --statefulset db/etcd --image registry.example/requorum:1
+  requorum init --endpoints https://10.0.0.1:2379 \
     --ca ca.pem --cert me.pem --key me-key.pem`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

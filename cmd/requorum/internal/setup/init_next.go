@@ -2,6 +2,7 @@ package setup
 
 import (
 	"fmt"
+	"path/filepath"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/app/config"
@@ -67,8 +68,11 @@ func (e ending) describeRestore(a *cli.App) string {
 			"sudo: `ssh-copy-id` installs your key, and --ssh-user names the user.", program, e.Cluster, withKey,
 			a.ConfigFile, repeatInit(a, e.Cluster, e.flags))
 	case e.isReady:
-		return fmt.Sprintf("In an outage, run `%srepair %s` on this machine.%s", program, e.Cluster,
-			withKey)
+		where := "on this machine"
+		if !filepath.IsAbs(a.ConfigFile) {
+			where += ", in this directory"
+		}
+		return fmt.Sprintf("In an outage, run `%srepair %s` %s.%s", program, e.Cluster, where, withKey)
 	}
 	return ""
 }
