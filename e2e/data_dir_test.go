@@ -95,6 +95,7 @@ func TestBackupBeforeARestoreIsRecorded(t *testing.T) {
 	s := newSingleSite(t)
 	u := newFlagUser(s)
 	s.put(1, 1)
+	etcdtest.Put(t, s.Client(t), "/app/01", "oops")
 	u.run("backup").Exits(t, command.ExitOK)
 	s.lose()
 	restored := u.run("restore", "--data-dir", "data").Exits(t, command.ExitOK)
@@ -121,6 +122,9 @@ func TestBackupBeforeARestoreIsRecorded(t *testing.T) {
 	u.run("restore-keys", "default", "/app/02", "--overwrite", "--yes", "--at", strconv.FormatInt(inBothLines, 10)).
 		Exits(t, command.ExitOK)
 	s.expectValue("/app/02", "x")
+
+	u.follow(u.run("restore-keys", "default", "/app/01", "--yes"), "restore-keys")
+	s.expectValue("/app/01", "x")
 }
 
 // A configuration without members leads to a command for each member, and one file decides for all.

@@ -262,7 +262,7 @@ func (f *Finder) ancestor(line string, revision int64) string {
 // restoredAbove reports whether a restore or a rollback has opened a line above a revision.
 func (f *Finder) restoredAbove(line string, revision int64) bool {
 	return slices.ContainsFunc(f.Lines, func(l catalog.Line) bool {
-		return l.Line == line && l.Run != "" && l.FirstRevision > revision
+		return l.Line == line && f.isRestored(l) && l.FirstRevision > revision
 	})
 }
 

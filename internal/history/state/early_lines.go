@@ -20,3 +20,8 @@ func EarlyLines(lines []catalog.Line) map[string]string {
 	}
 	return early
 }
+
+// isRestored reports whether a restore or a rollback has begun the history of a line.
+func (f *Finder) isRestored(l catalog.Line) bool {
+	return l.Run != "" || EarlyLines(f.Lines)[l.Line] != ""
+}

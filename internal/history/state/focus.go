@@ -52,10 +52,8 @@ func (f *Finder) lastOfHistory(line string) string {
 	if i < 0 || !isConfirmed(f.Lines[i]) {
 		return line
 	}
-	early := EarlyLines(f.Lines)
 	for _, l := range f.Lines[i+1:] {
-		isRestored := l.Run != "" || early[l.Line] != ""
-		if isConfirmed(l) && !isRestored {
+		if isConfirmed(l) && !f.isRestored(l) {
 			break
 		} else if isConfirmed(l) {
 			line = l.Line

@@ -298,7 +298,7 @@ func (f *Finder) lineOf(revision int64) string {
 	lines := slices.Clone(f.Lines)
 	for {
 		l, ok := catalog.Current(lines)
-		if !ok || l.Run == "" || l.FirstRevision <= revision {
+		if !ok || !f.isRestored(l) || l.FirstRevision <= revision {
 			return l.Line
 		}
 		lines = slices.DeleteFunc(lines, func(o catalog.Line) bool { return o.Line == l.Line })
