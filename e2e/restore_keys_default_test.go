@@ -92,7 +92,7 @@ func TestOverwrittenKeyLeadsToItsPreviousValue(t *testing.T) {
 	}
 
 	etcdtest.Put(t, client, "/app/01", "oops")
-	putBack("--overwrite", "--plan").Exits(t, command.ExitOK, "4 bytes now, and will have 1 byte")
+	putBack("--overwrite", "--plan").Exits(t, command.ExitOK, "4 bytes, written at", "1 byte, written at")
 	if r := putBack("--overwrite"); strings.Contains(r.Stderr, "warning") {
 		t.Errorf("it warns, although the backup has the previous value: %s", r)
 	}
@@ -110,10 +110,12 @@ func TestOverwrittenKeyLeadsToItsPreviousValue(t *testing.T) {
 	s.expectValue("/app/02", "stays")
 
 	spoil("compacted")
+	etcdtest.Put(t, client, "/app/01", "in no backup")
 	etcdtest.Compact(t, client, etcdtest.Revision(t, client))
 	if r := putBack(); len(command.Offers(r.Stderr)) > 0 {
 		t.Errorf("it offers a value that nothing has: %s", r)
 	}
+	putBack("--overwrite").Exits(t, command.ExitOK, "is unknown", "undoes more than", "log dcs /app/01 --values")
 }
 
 func TestOverwrittenKeyNeedsOneCallOnATerminal(t *testing.T) {

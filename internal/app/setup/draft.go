@@ -139,10 +139,10 @@ func (d Draft) clusterText(stores []string) string {
 		if len(d.Recipients) == 0 || d.IdentityFile != "" { // a drill decrypts a backup
 			line("      drill: \"@weekly\" # rehearses a restore on this machine")
 		}
-		line("    capture: 5s # while requorum serve runs, it saves each write within this time")
+		line("    capture: 5s # serve saves each write to etcd at most this much later")
 	}
 	if !d.isForRepair {
-		line("    retention: {within: 1d, hourly: 48, daily: 14, weekly: 8} # keeps all for 1 day, then 1 per hour, ...")
+		line("    retention: {within: 1d, hourly: 48, daily: 14, weekly: 8} # which backups are kept")
 	}
 	if name := d.Distribution(); name != "" {
 		line("    distribution: %s # it restores etcd itself: requorum restore names the steps", name)
@@ -279,7 +279,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 				safetext.Line(flags.DataDir))
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
 			if strings.Contains(s.Stop, "$$") {
-				line("    %s      # stop and status find only this etcd. Their four dollar signs are intended.", comment)
+				line("    %s      # The next two commands match only this etcd. The shell gets $$$$ as $$, its pid.", comment)
 			}
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))

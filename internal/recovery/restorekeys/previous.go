@@ -2,12 +2,15 @@ package restorekeys
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // UndoesLastChange reports whether the step writes the value that its key had just before the present one.
@@ -19,7 +22,7 @@ func (s Step) UndoesLastChange() bool {
 }
 
 // PlanPrevious returns the request that undoes the last change of a key that exists, and its only step. It returns no
-// steps unless the state before that change is known exactly, and the rules allow the write.
+// steps if that change has left the value as it was, or if a rule skips the key. An unknown value is an error.
 func (r Request) PlanPrevious(ctx context.Context, f *state.Finder, client *cluster.Client, key string) (Request, []Step,
 	error) {
 	present, err := client.GetKey(ctx, key)
@@ -27,9 +30,15 @@ func (r Request) PlanPrevious(ctx context.Context, f *state.Finder, client *clus
 		return r, nil, err
 	}
 
-	point, err := f.Resolve(ctx, state.Request{At: strconv.FormatInt(present.ModRevision-1, 10), Writes: true})
-	if err != nil || !point.Exact() {
+	before := present.ModRevision - 1
+	point, err := f.Resolve(ctx, state.Request{At: strconv.FormatInt(before, 10), Writes: true})
+	switch {
+	case errors.Is(err, catalog.ErrNothingToRestore): // the change is older than all backups
+		return r, nil, nil
+	case err != nil:
 		return r, nil, err
+	case !point.Exact():
+		return r, nil, fmt.Errorf("revision %d is neither stored nor readable in etcd", before)
 	}
 
 	r.Point, r.Ranges, r.Overwrite = point, []dbfile.KeyRange{dbfile.OneKey(key)}, true

@@ -90,7 +90,7 @@ the writes. After an interruption, repeat the same command.`,
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept keys from a backup of another cluster")
 	flags.BoolVar(&f.IgnoreQuota, "ignore-quota", false, "write the keys even if they could fill etcd's quota")
 	cli.AddPlan(cmd, &f.dryRun, "only show what would be written")
-	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask; to replace a key that exists, add --overwrite")
+	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask; an overwritten key then needs --overwrite and --at")
 	f.from.AddCluster(cmd)
 	return cmd
 }
@@ -219,7 +219,11 @@ func (r *keysRun) planPrevious(ctx context.Context, byDefault keysPlan) *keysPla
 		return nil
 	}
 
-	request, steps, _ := byDefault.request.PlanPrevious(ctx, r.finder, r.client, key) // the default plan still works
+	request, steps, err := byDefault.request.PlanPrevious(ctx, r.finder, r.client, key)
+	r.target.Reporter.Close() // a source that has failed leaves its bar
+	if err != nil {
+		r.target.PrintNote("warning: the previous value of %s is unknown: %v", state.ShowKey(key), err)
+	}
 	if len(steps) == 0 {
 		return nil
 	}
@@ -242,7 +246,11 @@ func (r *keysRun) carryOut(ctx context.Context, plan keysPlan, d writeDecision) 
 
 	isInterrupted := err != nil && done.Saved != ""
 	if isInterrupted {
-		t.PrintNote("to continue, repeat the command%s", request.Repeat(r.flags.At, r.finder.Now))
+		with := request.Repeat(r.flags.At, r.finder.Now)
+		if plan.isPrevious {
+			with += " --overwrite"
+		}
+		t.PrintNote("to continue, repeat the command%s", with)
 	}
 	if d.hasDoubts && !request.Undo { // the doubt of an undo is about later changes, and its steps name them
 		t.PrintNote("the state that was asked for is not known for some keys: %s shows its revision; "+

@@ -84,6 +84,15 @@ func (f RestoreKeysFlags) undoesLastChange(plan keysPlan) bool {
 	return f.onlyKey() != "" && slices.ContainsFunc(plan.steps, restorekeys.Step.UndoesLastChange)
 }
 
+// skipsValues reports whether the newest backup takes the only key back by more than one change.
+func (f RestoreKeysFlags) skipsValues(d writeDecision) bool {
+	if f.onlyKey() == "" || !f.chooseSource().isDefault() || len(d.writes) != 1 {
+		return false
+	}
+	step := d.writes[0]
+	return step.Before != nil && step.After != nil && !step.UndoesLastChange()
+}
+
 // proposesPrevious reports whether the previous value of the only key takes the place of a plan. A person has to
 // confirm that, because a repeated call would swap two values.
 func (f RestoreKeysFlags) proposesPrevious(byDefault keysPlan) bool {

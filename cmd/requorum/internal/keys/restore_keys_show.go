@@ -22,7 +22,7 @@ func (r *keysRun) show(ctx context.Context, plan keysPlan, previous *keysPlan, d
 	key := state.ShowKey(r.flags.onlyKey())
 	switch {
 	case previous != nil && d.action == nothingToWrite:
-		r.target.PrintNote("nothing to write: %s exists, and keeps its present value.", key)
+		r.target.PrintNote("nothing is written yet: %s keeps its present value.", key)
 		r.offerPrevious(*previous)
 		return nil
 	case plan.isPrevious:
@@ -40,22 +40,34 @@ func (r *keysRun) show(ctx context.Context, plan keysPlan, previous *keysPlan, d
 		}
 	}
 	if r.flags.onlyKey() != "" && len(d.writes) == 1 && d.action != writeAtOnce {
-		r.noteSizes(d.writes[0])
+		r.noteValues(d.writes[0])
 	}
 
 	switch {
 	case previous != nil:
 		r.target.PrintNote("warning: this undoes more than the last change of %s.", key)
 		r.offerPrevious(*previous)
+	case r.flags.skipsValues(d):
+		r.target.PrintNote("warning: this undoes more than the last change of %s. Its values: %s", key, r.spellValues())
 	case r.flags.writesFromNewestBackup() && !r.flags.undoesLastChange(plan):
 		correct := func(ref string) advice.Choice { return offerCorrection(r.flags, d, ref) }
 		offerBetterState(ctx, r.target, r.finder, r.repo, plan.request, correct)
 	}
 
 	if d.action == nothingToWrite {
-		r.target.PrintNote("nothing to write. To find another state for --at: %s", spellLog(r.target))
+		log := spellLog(r.target)
+		if isKnownKey := r.flags.onlyKey() != "" && len(plan.request.Unknown) == 0; isKnownKey {
+			log = r.spellValues()
+		}
+		r.target.PrintNote("nothing to write. To find another state for --at: %s", log)
 	}
 	return nil
+}
+
+// spellValues returns the command that shows the values which the only key has had.
+func (r *keysRun) spellValues() string {
+	log := advice.Run("log", r.target.Cluster.Name, r.flags.onlyKey()).With(advice.Switch("--values"))
+	return r.target.Spell(log.Command)
 }
 
 // offerPrevious prints the command that carries out a result of [keysRun.planPrevious].
@@ -70,12 +82,17 @@ func (r *keysRun) offerPrevious(previous keysPlan) {
 	fmt.Fprintf(r.target.Err, "  %s\n", r.target.Spell(repeated.Command))
 }
 
-// noteSizes prints the sizes of both values of an overwritten key. The values themselves can be secrets.
-func (r *keysRun) noteSizes(s restorekeys.Step) {
-	if s.Before != nil && s.After != nil {
-		r.target.PrintNote("its value has %s now, and will have %s", catalog.Count(int(s.After.ValueSize), "byte"),
-			catalog.Count(int(s.Before.ValueSize), "byte"))
+// noteValues describes both values of an overwritten key. It does not print them, because they can be secrets.
+func (r *keysRun) noteValues(s restorekeys.Step) {
+	if s.Before == nil || s.After == nil {
+		return
 	}
+
+	describe := func(k *keydiff.Key) string {
+		return fmt.Sprintf("%s, written at revision %d", catalog.Count(int(k.ValueSize), "byte"), k.ModRevision)
+	}
+	r.target.PrintNote("  value now:       %s", describe(s.After))
+	r.target.PrintNote("  value put back:  %s", describe(s.Before))
 }
 
 // noteUnknownKeys warns of each singly named key that a state lacks, because its name may be mistyped, or a prefix.

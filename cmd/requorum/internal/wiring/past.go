@@ -54,7 +54,8 @@ func (b BarsOnly) Done(string, string) { b.Close() }
 // Resolve returns the point that a person asked for.
 func (t *Target) Resolve(ctx context.Context, f *state.Finder, r state.Request) (state.Point, error) {
 	point, err := f.Resolve(ctx, r)
-	if err = t.AddOtherClusters(ctx, err); errors.Is(err, catalog.ErrNothingToRestore) && !r.Whole {
+	needsOnlyKeys := !r.Whole || r.Writes
+	if err = t.AddOtherClusters(ctx, err); errors.Is(err, catalog.ErrNothingToRestore) && needsOnlyKeys {
 		err = cli.NotInBackups(err)
 	}
 	return point, err
