@@ -7,7 +7,8 @@ import (
 )
 
 // BriefLog returns a handler that leaves out the ordinary entries that a screen does not show, such as the stages of
-// runs. All other entries stay as they are. If detail was asked for, it returns whole.
+// runs, and the bookkeeping of the others. Messages and warnings stay as they are. If detail was asked for, it returns
+// whole.
 func BriefLog(a *App, whole slog.Handler) slog.Handler {
 	if a.IsDetailed() {
 		return whole
@@ -15,14 +16,24 @@ func BriefLog(a *App, whole slog.Handler) slog.Handler {
 	return briefLog{whole}
 }
 
+// bookkeepingKeys are attributes of ordinary entries. With the last two, the end of a problem would look like an alert.
+var bookkeepingKeys = []string{"late", "attempt", "stream", "after", "severity", "what"}
+
 type briefLog struct{ slog.Handler }
 
 func (l briefLog) Handle(ctx context.Context, r slog.Record) error {
-	isOrdinary := r.Level < slog.LevelWarn
-	if isOrdinary && describeEntry(r, slices.Collect(r.Attrs)) == "" {
+	if r.Level >= slog.LevelWarn {
+		return l.Handler.Handle(ctx, r)
+	}
+
+	attrs := slices.Collect(r.Attrs)
+	if describeEntry(r, attrs) == "" {
 		return nil
 	}
-	return l.Handler.Handle(ctx, r)
+
+	brief := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
+	brief.AddAttrs(slices.DeleteFunc(attrs, func(a slog.Attr) bool { return slices.Contains(bookkeepingKeys, a.Key) })...)
+	return l.Handler.Handle(ctx, brief)
 }
 
 func (l briefLog) WithAttrs(attrs []slog.Attr) slog.Handler {

@@ -30,11 +30,11 @@ func TestBriefLogKeepsResultsAndWarnings(t *testing.T) {
 
 	(&StageLog{Log: log}).Done("upload", "")
 	log.Info("run starts", onscreen.Hide())
-	log.Info("run is done", "backup", "b1", onscreen.Say("stored b1"))
-	log.Warn("it is empty", onscreen.Hide())
+	log.Info("run is done", "backup", "b1", "attempt", 1, onscreen.Say("stored b1"))
+	log.Warn("it is empty", "attempt", 2, onscreen.Hide())
 
 	want := regexp.MustCompile(`^\S+ level=INFO msg="run is done" cluster=dcs backup=b1\n` +
-		`\S+ level=WARN msg="it is empty" cluster=dcs\n$`)
+		`\S+ level=WARN msg="it is empty" cluster=dcs attempt=2\n$`)
 	if !want.MatchString(text.String()) {
 		t.Errorf("the log has:\n%s", &text)
 	}
