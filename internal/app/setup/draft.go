@@ -139,7 +139,7 @@ func (d Draft) clusterText(stores []string) string {
 		if len(d.Recipients) == 0 || d.IdentityFile != "" { // a drill decrypts a backup
 			line("      drill: \"@weekly\" # rehearses a restore on this machine")
 		}
-		line("    capture: 5s # serve saves each write to etcd at most this much later")
+		line("    capture: 5s # requorum serve also copies new writes to the store, this often")
 	}
 	if !d.isForRepair {
 		line("    retention: {within: 1d, hourly: 48, daily: 14, weekly: 8} # which backups are kept")
@@ -279,7 +279,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 				safetext.Line(flags.DataDir))
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
 			if strings.Contains(s.Stop, "$$") {
-				line("    %s      # The next two commands match only this etcd. The shell gets $$$$ as $$, its pid.", comment)
+				line("    %s      # The next two commands match only this etcd. In this file, $$ stands for one $.", comment)
 			}
 			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))

@@ -144,7 +144,7 @@ func describeRange(a *cli.App, r catalog.Range) string {
 	now := cli.Now()
 	times := fmt.Sprintf("any time from %s to %s", summary.Moment(r.From, now), summary.Moment(r.Until, now))
 	if a.IsBriefScreen() {
-		return times + " (last saved write or backup)"
+		return times
 	}
 	return times + ",\n    or " + revisions
 }

@@ -187,8 +187,8 @@ func describeBackups(a *cli.App, c *check.Result) string {
 	switch {
 	case a.IsBriefScreen() && c.HasAllStored():
 		return last + ", no unsaved changes"
-	case a.IsBriefScreen() && c.Serving == health.ServingYes:
-		return last + ", changes of the last " + catalog.Age(age) + " not saved yet"
+	case a.IsBriefScreen() && c.Serving == health.ServingYes: // if they are late, a problem has the time
+		return last + ", newest changes not saved yet"
 	case a.IsBriefScreen():
 		return last + ", changes saved until " + summary.Moment(c.Capture.StoredUntil, cli.Now())
 	case isBehind:
