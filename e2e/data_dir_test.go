@@ -117,7 +117,7 @@ func TestBackupBeforeARestoreIsRecorded(t *testing.T) {
 		t.Errorf("want one range before the restore, and one after it:\n%s", ranges)
 	}
 
-	s.run("log", "--store", store, "--since", "1").Exits(t, command.ExitOK, "/app/01", "/app/02")
+	u.run("log", "--since", "1").Exits(t, command.ExitOK, "/app/01", "/app/02")
 	etcdtest.Put(t, s.Client(t), "/app/02", "oops")
 	u.run("restore-keys", "default", "/app/02", "--overwrite", "--yes", "--at", strconv.FormatInt(inBothLines, 10)).
 		Exits(t, command.ExitOK)

@@ -109,6 +109,13 @@ func TestOverwrittenKeyLeadsToItsPreviousValue(t *testing.T) {
 	follow(putBack("--overwrite").Exits(t, command.ExitOK, "keeps its present value"), "before a backup of the mistake")
 	s.expectValue("/app/02", "stays")
 
+	// The revision before the mistake is lost, but the key has not changed since the backup before it.
+	s.backup()
+	etcdtest.Put(t, client, "/app/02", "between")
+	etcdtest.Compact(t, client, etcdtest.Put(t, client, "/app/01", "oops"))
+	s.backup()
+	follow(putBack("--plan"), "before a backup of the mistake")
+
 	spoil("compacted")
 	etcdtest.Put(t, client, "/app/01", "in no backup")
 	etcdtest.Compact(t, client, etcdtest.Revision(t, client))
@@ -116,6 +123,19 @@ func TestOverwrittenKeyLeadsToItsPreviousValue(t *testing.T) {
 		t.Errorf("it offers a value that nothing has: %s", r)
 	}
 	putBack("--overwrite").Exits(t, command.ExitOK, "is unknown", "undoes more than", "log dcs /app/01 --values")
+}
+
+// Without a configuration, too, the offered log has the values that only etcd's history has.
+func TestRecreatedKeyLeadsToItsValues(t *testing.T) {
+	s := newSingleSite(t)
+	u, client := newFlagUser(s), s.Client(t)
+	s.put(1, 1)
+	u.run("backup").Exits(t, command.ExitOK)
+	etcdtest.Put(t, client, "/app/01", "only in the history")
+	etcdtest.Delete(t, client, "/app/01")
+	etcdtest.Put(t, client, "/app/01", "oops")
+
+	u.follow(u.run("restore-keys", "default", "/app/01", "--yes"), "log").Exits(t, command.ExitOK, "only in the history")
 }
 
 func TestOverwrittenKeyNeedsOneCallOnATerminal(t *testing.T) {

@@ -32,19 +32,26 @@ func (r Request) PlanPrevious(ctx context.Context, f *state.Finder, client *clus
 
 	before := present.ModRevision - 1
 	point, err := f.Resolve(ctx, state.Request{At: strconv.FormatInt(before, 10), Writes: true})
-	switch {
-	case errors.Is(err, catalog.ErrNothingToRestore): // the change is older than all backups
+	if errors.Is(err, catalog.ErrNothingToRestore) { // the change is older than all backups
 		return r, nil, nil
-	case err != nil:
+	}
+	if err != nil {
 		return r, nil, err
-	case !point.Exact():
-		return r, nil, fmt.Errorf("revision %d is neither stored nor readable in etcd", before)
 	}
 
+	// An earlier state is as good, if the version of its key shows that no write lies between.
+	isEarlier := !point.Exact()
+	point.Until = point.Revision
 	r.Point, r.Ranges, r.Overwrite = point, []dbfile.KeyRange{dbfile.OneKey(key)}, true
+
 	steps, _, err := Plan(ctx, f, client, r)
-	if err != nil || !slices.ContainsFunc(steps, Step.UndoesLastChange) {
+	switch {
+	case err != nil:
 		return r, nil, err
+	case slices.ContainsFunc(steps, Step.UndoesLastChange):
+		return r, steps, nil
+	case isEarlier:
+		return r, nil, errors.New(state.JoinNotes(fmt.Sprintf("no backup has revision %d", before), point.Note))
 	}
-	return r, steps, nil
+	return r, nil, nil
 }

@@ -78,9 +78,7 @@ etcd stores no times: a change happened between the two times that are shown.
 	flags.StringVar(&f.since, "since", "", "`REVISION`, moment such as \"2h ago\", or ID of a backup")
 	flags.StringVar(&f.until, "until", "", "`REVISION`, moment or ID of a backup (default now)")
 	flags.BoolVar(&f.values, "values", false, "also print values")
-	f.from.AddStores(cmd)
-	f.from.AddIdentity(cmd)
-	f.from.AddSpool(cmd)
+	f.from.AddCluster(cmd)
 	return cmd
 }
 

@@ -77,9 +77,9 @@ func (r *keysRun) offerPrevious(previous keysPlan) {
 	}
 
 	revision := strconv.FormatInt(previous.request.Point.Revision, 10)
-	repeated := advice.Repeat(advice.At(revision), advice.Switch("--overwrite"))
+	repeated := r.target.Repeat([]advice.Flag{advice.At(revision), advice.Switch("--overwrite")}, "plan", "dry-run")
 	r.target.PrintNote("To put back the value from before its last change, run:")
-	fmt.Fprintf(r.target.Err, "  %s\n", r.target.Spell(repeated.Command))
+	fmt.Fprintf(r.target.Err, "  %s\n", repeated)
 }
 
 // noteValues describes both values of an overwritten key. It does not print them, because they can be secrets.
@@ -93,6 +93,7 @@ func (r *keysRun) noteValues(s restorekeys.Step) {
 	}
 	r.target.PrintNote("  value now:       %s", describe(s.After))
 	r.target.PrintNote("  value put back:  %s", describe(s.Before))
+	r.target.PrintNote("  to see them:     %s", r.spellValues())
 }
 
 // noteUnknownKeys warns of each singly named key that a state lacks, because its name may be mistyped, or a prefix.
