@@ -23,8 +23,8 @@ func (s Step) UndoesLastChange() bool {
 
 // PlanPrevious returns the request that undoes the last change of a key that exists, and its only step. It returns no
 // steps if that change has left the value as it was, or if a rule skips the key. An unknown value is an error.
-func (r Request) PlanPrevious(ctx context.Context, f *state.Finder, client *cluster.Client, key string) (Request, []Step,
-	error) {
+func (r Request) PlanPrevious(ctx context.Context, f *state.Finder, client *cluster.Client, key string) (
+	Request, []Step, error) {
 	present, err := client.GetKey(ctx, key)
 	if err != nil || present == nil || present.Version == 1 {
 		return r, nil, err

@@ -133,8 +133,8 @@ func noteRanges(ctx context.Context, a *cli.App, repo *repository.Repository, sn
 	}
 }
 
-// describeRange returns the revisions of a range, and its times if it has a duration. A screen then gets only the times,
-// because the revisions can reach further back.
+// describeRange returns the revisions of a range, and its times if it has a duration. A screen then gets only the
+// times, because the revisions can reach further back.
 func describeRange(a *cli.App, r catalog.Range) string {
 	revisions := fmt.Sprintf("any revision from %d to %d", r.First, r.Last)
 	if r.From.IsZero() || !r.From.Before(r.Until) {

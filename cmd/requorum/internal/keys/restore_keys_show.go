@@ -43,25 +43,35 @@ func (r *keysRun) show(ctx context.Context, plan keysPlan, previous *keysPlan, d
 		r.noteValues(d.writes[0])
 	}
 
+	r.offerBetter(ctx, plan, previous, d)
+	if d.action == nothingToWrite {
+		r.noteNothing(plan)
+	}
+	return nil
+}
+
+// offerBetter warns if the default state is probably not the one that the person wants. previous can be nil.
+func (r *keysRun) offerBetter(ctx context.Context, plan keysPlan, previous *keysPlan, d writeDecision) {
+	tooFar := "warning: this undoes more than the last change of " + state.ShowKey(r.flags.onlyKey())
 	switch {
 	case previous != nil:
-		r.target.PrintNote("warning: this undoes more than the last change of %s.", key)
+		r.target.PrintNote("%s.", tooFar)
 		r.offerPrevious(*previous)
 	case r.flags.skipsValues(d):
-		r.target.PrintNote("warning: this undoes more than the last change of %s. Its values: %s", key, r.spellValues())
+		r.target.PrintNote("%s. Its values: %s", tooFar, r.spellValues())
 	case r.flags.writesFromNewestBackup() && !r.flags.undoesLastChange(plan):
 		correct := func(ref string) advice.Choice { return offerCorrection(r.flags, d, ref) }
 		offerBetterState(ctx, r.target, r.finder, r.repo, plan.request, correct)
 	}
+}
 
-	if d.action == nothingToWrite {
-		log := spellLog(r.target)
-		if isKnownKey := r.flags.onlyKey() != "" && len(plan.request.Unknown) == 0; isKnownKey {
-			log = r.spellValues()
-		}
-		r.target.PrintNote("nothing to write. To find another state for --at: %s", log)
+// noteNothing prints that nothing is written, with the log in which another state can be found.
+func (r *keysRun) noteNothing(plan keysPlan) {
+	log := spellLog(r.target)
+	if isKnownKey := r.flags.onlyKey() != "" && len(plan.request.Unknown) == 0; isKnownKey {
+		log = r.spellValues()
 	}
-	return nil
+	r.target.PrintNote("nothing to write. To find another state for --at: %s", log)
 }
 
 // spellValues returns the command that shows the values which the only key has had.
