@@ -180,9 +180,13 @@ func (r *recording) recordOutage() {
 	r.typed("mv age.key wrong.key && mv kept.key age.key", command.ExitOK)
 	r.follow(r.show("requorum repair </dev/null", command.ExitUsage))
 
-	// A restore is dated in whole seconds, and outdates the results of its own second.
-	restored := time.Now().Unix()
-	until(r.t, "the next second", func() bool { return time.Now().Unix() > restored })
+	// A restore outdates the results up to the second of its line. After restores in quick succession, that second is
+	// still to come.
+	var lines []struct{ Opened time.Time }
+	r.run("lines", "dcs", "-o", "json").Exits(r.t, command.ExitOK).Decode(r.t, &lines)
+	for _, line := range lines {
+		until(r.t, "the second after a line", func() bool { return time.Now().Unix() > line.Opened.Unix() })
+	}
 
 	r.show("requorum drill --at 2020-01-01", command.ExitNothing)
 	r.show("requorum drill --endpoints $ETCD --store store --identity-file wrong.key $SPOOL", command.ExitDecrypt)
