@@ -123,6 +123,8 @@ func TestBackupBeforeARestoreIsRecorded(t *testing.T) {
 		Exits(t, command.ExitOK)
 	s.expectValue("/app/02", "x")
 
+	planned := u.run("restore-keys", "default", "/app/01", "--overwrite", "--at", "2", "--plan")
+	u.follow(planned, "log").Exits(t, command.ExitOK, "\n    x\n", "oops")
 	u.follow(u.run("restore-keys", "default", "/app/01", "--yes"), "restore-keys")
 	s.expectValue("/app/01", "x")
 }

@@ -67,7 +67,7 @@ func (k *kubeCall) printLog(ctx context.Context, f kubeLogFlags) error {
 	warnOfGaps(k.App, parts)
 	const columns = "%-10v  %-20s  %-20s  %-8s  %s\n"
 	w := k.data()
-	fmt.Fprintf(w, columns, "REVISION", "EARLIEST", "LATEST", "CHANGE", "OBJECT")
+	fmt.Fprintf(w, columns, "REVISION", "CHANGED AFTER", "CHANGED BEFORE", "CHANGE", "OBJECT")
 	return cmp.Or(each(func(c objects.Change) error {
 		_, err := fmt.Fprintf(w, columns, c.Revision, cli.TimeOrDash(c.After), cli.TimeOrDash(c.Before), c.What, c.String())
 		return err

@@ -148,7 +148,7 @@ func RunLog(ctx context.Context, env *wiring.Env, f LogFlags, name string, keys 
 	}
 	warnOfGaps(t.App, parts)
 	w := bufio.NewWriter(env.Out)
-	fmt.Fprintf(w, changeColumns, "REVISION", "EARLIEST", "LATEST", "CHANGE", "BYTES", "KEY")
+	fmt.Fprintf(w, changeColumns, "REVISION", "CHANGED AFTER", "CHANGED BEFORE", "CHANGE", "BYTES", "KEY")
 	if err := eachChange(ctx, finder, parts, keys, f.values, func(c keyChange) error { return c.print(w) }); err != nil {
 		return err
 	}

@@ -90,7 +90,7 @@ the writes. After an interruption, repeat the same command.`,
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept keys from a backup of another cluster")
 	flags.BoolVar(&f.IgnoreQuota, "ignore-quota", false, "write the keys even if they could fill etcd's quota")
 	cli.AddPlan(cmd, &f.dryRun, "only show what would be written")
-	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask; an overwritten key then needs --overwrite and --at")
+	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask, and replace no existing key without --overwrite")
 	f.from.AddCluster(cmd)
 	return cmd
 }

@@ -75,8 +75,8 @@ func (r *keysRun) noteNothing(plan keysPlan) {
 }
 
 // spellValues returns the command that shows the values which the only key has had.
-func (r *keysRun) spellValues() string {
-	log := advice.Run("log", r.target.Cluster.Name, r.flags.onlyKey()).With(advice.Switch("--values"))
+func (r *keysRun) spellValues(flags ...advice.Flag) string {
+	log := advice.Run("log", r.target.Cluster.Name, r.flags.onlyKey()).With(advice.Switch("--values")).With(flags...)
 	return r.target.Spell(log.Command)
 }
 
@@ -103,7 +103,9 @@ func (r *keysRun) noteValues(s restorekeys.Step) {
 	}
 	r.target.PrintNote("  value now:       %s", describe(s.After))
 	r.target.PrintNote("  value put back:  %s", describe(s.Before))
-	r.target.PrintNote("  to see them:     %s", r.spellValues())
+
+	since := advice.Flag{Name: "--since", Value: strconv.FormatInt(s.Before.ModRevision, 10)}
+	r.target.PrintNote("  its history:     %s", r.spellValues(since))
 }
 
 // noteUnknownKeys warns of each singly named key that a state lacks, because its name may be mistyped, or a prefix.

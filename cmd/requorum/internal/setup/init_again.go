@@ -156,7 +156,7 @@ func (f *initFlags) findContradiction(cfg *config.Config, cl *config.Cluster) st
 	case f.Username != "" && f.Username != cl.Username:
 		return "--username"
 	case f.cron && cl.Capture > 0:
-		return "--cron, which has no capture,"
+		return "--cron, which does not work with the setting capture,"
 	}
 	return ""
 }
