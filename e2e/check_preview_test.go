@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
@@ -24,8 +25,17 @@ func TestStatusBeforeRenewals(t *testing.T) {
 		"\n    agents: [{leased: {prefix: /app/, count: 1}}]\n"
 	s.configure()
 
+	// A client renews, because the end of a wait can cut a request off, and that member then gets a new login.
+	client := s.Client(t)
+	lease := etcdtest.Lease(t, client, 5*time.Second, "/app/a")
+	renewals, err := client.KeepAlive(t.Context(), lease)
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-renewals // its stream has logged in
+
 	before := countLogins(t, s.endpoints)
-	piped := s.run("status", "dcs", "--wait", "1s")
+	piped := s.run("status", "dcs", "--wait", "1m")
 	if logins := countLogins(t, s.endpoints) - before; logins != len(s.endpoints) {
 		t.Errorf("%d logins on %d members", logins, len(s.endpoints))
 	}
@@ -33,7 +43,8 @@ func TestStatusBeforeRenewals(t *testing.T) {
 		t.Errorf("in a pipe, the verdict must come first:\n%s", piped)
 	}
 
-	// No client ever registers, so the verdict would take an hour.
+	// No client registers again, so the verdict would take an hour.
+	etcdtest.Delete(t, client, "/app/a")
 	terminal := s.startOnTerminal("status dcs --wait 1h")
 	terminal.WaitStdout(t, "So far: 3 of 3 members healthy, no backup")
 	terminal.WaitStdout(t, "Watching the clients")
