@@ -10,18 +10,31 @@ import (
 // maps to the line of that restore. The two are one history, because every restore gives its cluster a random ID.
 func EarlyLines(lines []catalog.Line) map[string]string {
 	early := map[string]string{}
-	for i, l := range lines {
-		isItsRestore := func(later catalog.Line) bool {
-			return later.Source == catalog.LineRestore && later.ClusterID == l.ClusterID
-		}
-		if at := slices.IndexFunc(lines[i:], isItsRestore); at >= 0 && l.Source == catalog.LineLive {
-			early[l.Line] = lines[i+at].Line
+	for _, l := range lines {
+		if restore, isEarly := findRestoreOf(lines, l); isEarly {
+			early[l.Line] = restore
 		}
 	}
 	return early
 }
 
+// findRestoreOf returns the line of the restore that belongs to l, if l is one of the [EarlyLines].
+func findRestoreOf(lines []catalog.Line, l catalog.Line) (restore string, isEarly bool) {
+	if l.Source != catalog.LineLive {
+		return "", false
+	}
+
+	at := slices.IndexFunc(lines, func(other catalog.Line) bool { return other.Line == l.Line })
+	for _, later := range lines[at+1:] {
+		if later.Source == catalog.LineRestore && later.ClusterID == l.ClusterID {
+			return later.Line, true
+		}
+	}
+	return "", false
+}
+
 // isRestored reports whether a restore or a rollback has begun the history of a line.
 func (f *Finder) isRestored(l catalog.Line) bool {
-	return l.Run != "" || EarlyLines(f.Lines)[l.Line] != ""
+	_, isEarly := findRestoreOf(f.Lines, l)
+	return l.Run != "" || isEarly
 }

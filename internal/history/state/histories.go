@@ -37,9 +37,8 @@ func (f *Finder) nameHistory(ctx context.Context, r Request, p Point, revision i
 
 // otherHistories returns how a person names a revision in each history that has it, except a line, which can be "".
 func (f *Finder) otherHistories(ctx context.Context, line string, revision int64) (choices []advice.Choice) {
-	early := EarlyLines(f.Lines)
 	for _, l := range f.Lines {
-		if restored, isEarly := early[l.Line]; isEarly && restored == line {
+		if restore, isEarly := findRestoreOf(f.Lines, l); isEarly && restore == line {
 			continue
 		}
 

@@ -214,11 +214,11 @@ func (r *keysRun) compare(ctx context.Context, point state.Point) (keysPlan, err
 // planPrevious returns the plan that undoes the last change of the only key. It returns nil if there is no such plan,
 // if the person has named a state, or if the default plan does the same.
 func (r *keysRun) planPrevious(ctx context.Context, byDefault keysPlan) *keysPlan {
-	key := r.flags.onlyKey()
-	if key == "" || !r.flags.chooseSource().isDefault() || r.flags.undoesLastChange(byDefault) {
+	if !r.flags.lacksStateOfOnlyKey() || r.flags.undoesLastChange(byDefault) {
 		return nil
 	}
 
+	key := r.flags.onlyKey()
 	request, steps, err := byDefault.request.PlanPrevious(ctx, r.finder, r.client, key)
 	r.target.Reporter.Close() // a source that has failed leaves its bar
 	if err != nil {

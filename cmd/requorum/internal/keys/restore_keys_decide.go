@@ -79,6 +79,11 @@ func (f RestoreKeysFlags) onlyKey() string {
 	return f.keys[0]
 }
 
+// lacksStateOfOnlyKey reports whether a call selects just one key, and names no state for it.
+func (f RestoreKeysFlags) lacksStateOfOnlyKey() bool {
+	return f.onlyKey() != "" && f.chooseSource().isDefault()
+}
+
 // undoesLastChange reports whether a plan gives the only key its previous value, so that no state is better.
 func (f RestoreKeysFlags) undoesLastChange(plan keysPlan) bool {
 	return f.onlyKey() != "" && slices.ContainsFunc(plan.steps, restorekeys.Step.UndoesLastChange)
@@ -86,7 +91,7 @@ func (f RestoreKeysFlags) undoesLastChange(plan keysPlan) bool {
 
 // skipsValues reports whether the newest backup takes the only key back by more than one change.
 func (f RestoreKeysFlags) skipsValues(d writeDecision) bool {
-	if f.onlyKey() == "" || !f.chooseSource().isDefault() || len(d.writes) != 1 {
+	if !f.lacksStateOfOnlyKey() || len(d.writes) != 1 {
 		return false
 	}
 	step := d.writes[0]
