@@ -39,8 +39,8 @@ func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 		Use:        "restore-keys CLUSTER [KEY]",
 		SuggestFor: []string{"undelete"},
 		Short:      "Put deleted or overwritten keys back into the running cluster",
-		Long: `Compares keys of a past state with the running cluster, shows what it would write, asks, and writes. A
-single KEY gets the value that it had before it was deleted or overwritten.
+		Long: `Puts keys back into the running cluster, after you confirm. A single KEY gets the value that it had
+before it was deleted or overwritten.
 
 To put back many keys, give --prefix, and --at with a time before the mistake. That only creates missing keys;
 --overwrite also resets changed ones.
@@ -77,7 +77,7 @@ the writes. After an interruption, repeat the same command.`,
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.Prefixes, "prefix", nil,
-		"all keys that begin with `PREFIX`; may be repeated. As in etcdctl, /app/ --prefix works too")
+		"all keys that begin with `PREFIX`; may be repeated. You can also write PREFIX --prefix, as with etcdctl")
 	cli.AddKeyIsPrefix(cmd, &isPrefix)
 	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")

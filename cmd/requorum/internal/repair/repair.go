@@ -54,8 +54,8 @@ func NewRepairCommand(env *wiring.Env, run Program) *cobra.Command {
 member, restore the cluster, put keys back, or free space. It asks first, and checks the result. If only a person can
 help, it says what to do, and exits with 1.
 
-Some remedies depend on a fact that only you know, such as whether a machine is gone. repair asks you even with --yes.
-Without an answer, it exits with 14.
+Some remedies depend on a fact that only you know, such as whether a machine is gone. --yes does not answer such a
+question. Without an answer, it exits with 14.
 
 If you have never run init, run repair as root on the machine of a member.
 

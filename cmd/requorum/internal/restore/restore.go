@@ -32,8 +32,8 @@ as DIR.before-RUN. To undo a restore, run "requorum rollback".
 If the plan has a risk that you could avoid, such as replacing a healthy cluster, it refuses with exit code 14. It then
 names the flag that accepts that risk. After an interruption, repeat the same command.
 
-With --data-dir, it needs no configuration, root or SSH, and CLUSTER is optional. It then only fills an empty
-directory, so for a single member it does not ask. You stop and start etcd yourself:
+With --data-dir, it needs no configuration, root or SSH, and CLUSTER is optional. It then asks only what it
+cannot find out itself. You stop and start etcd yourself:
   1. requorum restore --store URL --data-dir DIR [--at '10m ago']
   2. Start etcd.
   3. Run the command that step 1 printed, which verifies the restore.

@@ -86,8 +86,8 @@ func (f *SourceFlags) AddRecipients(cmd *cobra.Command) {
 // AddKeep adds the flag for the retention.
 func (f *SourceFlags) AddKeep(cmd *cobra.Command) {
 	cmd.Flags().StringSliceVar(&f.Keep, "keep", nil,
-		"with --store: `RULES` for how many backups to keep, such as within=1d,hourly=48,daily=14: all for 1 day, "+
-			"one per hour for 48 hours, and one per day for 14 days (default: keep all backups)")
+		"with --store: `RULES` for which backups to keep (default: all). within=1d,hourly=48,daily=14 keeps every "+
+			"backup for 1 day, one per hour for 48 hours, and one per day for 14 days")
 	cli.MarkSource(cmd, "keep")
 }
 
