@@ -284,13 +284,22 @@ func TestOutdatedLogProvesNothing(t *testing.T) {
 	}
 }
 
-// etcd was restarted in another spelling, so the commands of init would not stop it.
+// etcd was restarted in another spelling. It is found by its data dir, but not by commands that match its arguments.
 func TestCommandsMissTheirEtcd(t *testing.T) {
 	t.Parallel()
-	inPrivate(t, `
+	const restart = `
 up one 2379; $init; kill $!; wait $! || true
 etcd --name one --data-dir $PWD/one/ --listen-peer-urls http://127.0.0.1:12379 2>log &
-await 2379; requorum restore dcs --replace-healthy dcs --yes`).
+await 2379
+`
+	const addCommands = `
+find="pgrep -f 'etcd.*/one[ ]--'"
+sed -i "s|^\( *\)start: .*|&\n\1stop: kill \$($find)\n\1status: $find|" requorum.yaml
+`
+	const restore = "requorum restore dcs --replace-healthy dcs --yes"
+
+	inPrivate(t, restart+restore).Exits(t, command.ExitOK, "is the first of the restored cluster")
+	inPrivate(t, restart+addCommands+restore).
 		Exits(t, command.ExitError, "nothing was changed", "stop commands do not find it")
 }
 

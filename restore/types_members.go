@@ -47,7 +47,8 @@ type Member struct {
 //   - Start brings etcd up and returns; etcd must continue in the background. It may be called while etcd runs, and may
 //     wait until etcd is ready: requorum starts all members at once.
 //   - Stop returns once the process is gone. It may be called while etcd does not run.
-//   - Status exits with 0 if the process exists, and with anything else if not.
+//   - Status exits with 0 if the process exists, and with anything else if not. If Stop and Status are both empty,
+//     requorum finds the etcd that has the member's data dir, and sends it SIGTERM. That needs Linux.
 //   - Inhibit, if given, makes every start fail, a reboot's too, until Allow is run. Without it a marker file is
 //     in the member's state directory ([State].Marker) meanwhile; requorum never starts a member while the marker is
 //     there, and a start command or unit can test for it.
@@ -133,7 +134,6 @@ func (m Member) check(s setting.Section, key string) {
 }
 
 func (v Service) check(s setting.Section, key string) {
-	commands := map[string]string{"start": v.Start, "stop": v.Stop, "status": v.Status}
 	hasCommands := v.Start != "" || v.Stop != "" || v.Status != ""
 	kinds := 0
 	for _, set := range []bool{v.Systemd != "", v.StaticPod != "", v.Docker != "", hasCommands} {
@@ -148,22 +148,20 @@ func (v Service) check(s setting.Section, key string) {
 	switch {
 	case kinds > 1:
 		s.Add(key, "more than one way to start and stop etcd",
-			"write one of systemd, static_pod, docker, or start, stop and status")
+			"write one of systemd, static_pod, docker or start")
 	case kinds == 0 && s.Written(key) && isEmpty:
-		s.Add(key, "no way to start and stop etcd", "write systemd, static_pod, docker, or start, stop and status")
+		s.Add(key, "no way to start and stop etcd", "write systemd, static_pod, docker or start")
 	case kinds == 0 && inhibits:
 		s.Warn(key, "inhibit and allow, but no way to start and stop etcd: it cannot be restored",
-			"write start, stop and status as well")
+			"write start as well")
 	case hasCommands:
-		for name, command := range commands {
-			if command == "" && !s.Written(key+"."+name) {
-				s.Add(key+"."+name, "the key is missing",
-					"start, stop and status go together; status exits with 0 while etcd runs")
-			}
+		if v.Start == "" && !s.Written(key+".start") {
+			s.Add(key+".start", "the key is missing", "write the command that starts etcd in the background")
 		}
+		s.In(key).Both("stop", "status")
 	}
 	if kinds == 1 && !hasCommands && inhibits {
-		s.Add(key, "inhibit and allow belong to start, stop and status",
+		s.Add(key, "inhibit and allow belong to a start command",
 			"remove them: units, static pods and containers are inhibited in their own way")
 	}
 	s.In(key).Both("inhibit", "allow")

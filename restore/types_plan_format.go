@@ -22,13 +22,17 @@ const (
 	lockFormat     = 8  // kept locks: remove them when it prepares the database again
 	dockerFormat   = 9  // a member in a container: neither stop the container nor allow its starts again
 	branchFormat   = 10 // one of two histories of captured changes: resume the run with the other
+	startFormat    = 11 // a member with only a start command: forbid its starts, and fail to stop it
 )
 
 // newestFormat is the highest format of a plan that this program can carry out.
-const newestFormat = branchFormat
+const newestFormat = startFormat
 
 // formatFor returns the lowest format that a plan with these members can have.
 func formatFor(members []Member) int {
+	if slices.ContainsFunc(members, func(m Member) bool { return m.Service.Start != "" && m.Service.Stop == "" }) {
+		return startFormat
+	}
 	if slices.ContainsFunc(members, func(m Member) bool { return m.ServiceKind() == servicekind.Docker }) {
 		return dockerFormat
 	}

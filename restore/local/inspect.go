@@ -158,10 +158,8 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 	s.Problems = append(s.Problems, o.Problems...)
 	s.Problems = append(s.Problems, p.checkOwnerOfData(o.Owner)...)
 	runs, user := p.readProcessFlags(ctx, s.Running)
-	if service := p.member.Service; runs != nil && !s.Active && service.Status != "" &&
-		strings.Contains(service.Stop, service.Status) {
-		s.Problems = append(s.Problems, problem("service", "etcd runs as %s, but the status and stop commands do not find "+
-			"it: correct them, or stop etcd by hand", runs.From))
+	if runs != nil && !s.Active {
+		s.Problems = append(s.Problems, p.checkStopFinds(runs)...)
 	}
 	s.Problems = append(s.Problems, p.checkProgram(ctx, o, runs, user)...)
 	var reader procs.Account // of the files that s.Flags name
@@ -196,6 +194,19 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 		s.Problems = append(s.Problems, p.compareWithMember(s.Flags, s.Ports)...)
 		s.Problems = append(s.Problems, checkTLSFiles(reader, s.Flags, h.now())...)
 	}
+}
+
+// checkStopFinds reports that a stop would miss the etcd that runs, as the status of the service has.
+func (p *memberDirs) checkStopFinds(runs *restore.Flags) []restore.Problem {
+	if _, isStartOnly := p.service().(startOnly); isStartOnly {
+		return []restore.Problem{problem("service", "etcd runs as %s in a container, which requorum cannot stop: "+
+			"correct the member's service, or stop etcd by hand", runs.From)}
+	}
+	if service := p.member.Service; service.Status != "" && strings.Contains(service.Stop, service.Status) {
+		return []restore.Problem{problem("service", "etcd runs as %s, but the status and stop commands do not find "+
+			"it: remove or correct them, or stop etcd by hand", runs.From)}
+	}
+	return nil
 }
 
 // checkOwnerOfData finds a directory or a file in which the user of etcd may not write. The user can be nil. Only the

@@ -81,6 +81,9 @@ func (p *memberDirs) service() service {
 	case servicekind.Docker:
 		return dockerContainer{p, s.Docker}
 	}
+	if s.Start != "" && s.Stop == "" {
+		return startOnly{commands{p}}
+	}
 	return commands{p}
 }
 

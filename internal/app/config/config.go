@@ -162,8 +162,8 @@ type Member struct {
 }
 
 // Service is how a member's etcd is started and stopped: exactly one of Systemd (a unit), StaticPod (its
-// manifest), Docker (a container) or the three commands, which may come with Inhibit and Allow. Commands run by
-// /bin/sh -c.
+// manifest), Docker (a container) or the command Start. Start may come with Stop and Status, and with Inhibit and
+// Allow. Commands run by /bin/sh -c.
 type Service struct {
 	Systemd   string   `yaml:"systemd"`
 	StaticPod HostPath `yaml:"static_pod"`

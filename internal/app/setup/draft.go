@@ -273,16 +273,10 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s    service: %s", comment,
 				inlineMap("systemd", s.Systemd, "static_pod", s.StaticPod, "docker", s.Docker))
 		default:
-			line("    %s    service: # etcd was started by hand; a restore uses these commands", comment)
-			line("    %s      # Once etcd has a systemd unit, replace start, stop and status by \"systemd: UNIT\".", comment)
-			line("    %s      # When requorum starts etcd, the log goes to %s.requorum/start.log", comment,
-				safetext.Line(flags.DataDir))
+			line("    %s    service: # if etcd gets a systemd unit, write service: {systemd: UNIT}", comment)
+			line("    %s      # A restore starts etcd with this command.", comment)
+			line("    %s      # etcd's log is then in %s.requorum/start.log", comment, safetext.Line(flags.DataDir))
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
-			if strings.Contains(s.Stop, "$$") {
-				line("    %s      # The next two commands match only this etcd. In this file, $$ stands for one $.", comment)
-			}
-			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
-			line("    %s      status: %s", comment, setting.Scalar(s.Status))
 		}
 	}
 }

@@ -113,12 +113,16 @@ func (m foundMember) setLayout(to *config.Member) {
 	isReplaceable := !hasCommands && !isSameUnit
 	if configured == (config.Service{}) || isReplaceable {
 		to.Service = config.Service{Systemd: seen.Systemd, StaticPod: config.HostPath(seen.StaticPod), Docker: seen.Docker,
-			Start: seen.Start, Stop: seen.Stop, Status: seen.Status}
+			Start: seen.Start}
 	}
-	if configured.Stop == seen.Stop && configured.Status == seen.Status { // init has written them
+	isWrittenByInit := configured.Status == "" || strings.Contains(configured.Status, releasedSearch)
+	if isWrittenByInit {
 		to.Service.Start = withProgramOf(seen.Start, to.Service.Start)
 	}
 }
+
+// releasedSearch is in the status command that the init of released versions has written.
+const releasedSearch = "pgrep --ns $$ --nslist pid "
 
 // repeatedStart matches a start command as init writes it: what is before the program, the program, and the rest.
 var repeatedStart = regexp.MustCompile(`(?s)^(cd (?:'[^']*'|\S+) && exec )('/[^']*'|/\S+)( .*)$`)

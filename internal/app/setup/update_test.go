@@ -100,13 +100,15 @@ func TestUpdate(t *testing.T) {
 
 func TestStartCommandFollowsTheProgram(t *testing.T) {
 	seen := foundMember{flags: &restore.Flags{DataDir: "/etcd"},
-		service: restore.Service{Start: "cd /x && exec '/new one/etcd' --name a &", Stop: "kill", Status: "pgrep"}}
-	for _, c := range []struct{ start, stop, want string }{
-		{"cd / && exec /old/etcd --name a --edited &", "kill", "cd / && exec '/new one/etcd' --name a --edited &"},
-		{"cd / && exec /old/etcd --name a &", "my-stop", "cd / && exec /old/etcd --name a &"},
-		{"cd / && exec /old/start.sh a &", "kill", "cd / && exec /old/start.sh a &"},
+		service: restore.Service{Start: "cd /x && exec '/new one/etcd' --name a &"}}
+	const released = "pgrep --ns $$ --nslist pid -U 0 -f -- etcd"
+	for _, c := range []struct{ start, status, want string }{
+		{"cd / && exec /old/etcd --name a --edited &", "", "cd / && exec '/new one/etcd' --name a --edited &"},
+		{"cd / && exec /old/etcd --name a &", released, "cd / && exec '/new one/etcd' --name a &"},
+		{"cd / && exec /old/etcd --name a &", "my-status", "cd / && exec /old/etcd --name a &"},
+		{"cd / && exec /old/start.sh a &", "", "cd / && exec /old/start.sh a &"},
 	} {
-		m := config.Member{Service: config.Service{Start: c.start, Stop: c.stop, Status: "pgrep"}}
+		m := config.Member{Service: config.Service{Start: c.start, Status: c.status}}
 		if seen.setLayout(&m); m.Service.Start != c.want {
 			t.Errorf("%s has become %s, want %s", c.start, m.Service.Start, c.want)
 		}

@@ -1,0 +1,100 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/requorum/requorum/internal/hosts/launch"
+	"github.com/requorum/requorum/internal/hosts/procs"
+	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/restore"
+)
+
+// exitPoll is how often a stop checks whether a process has ended.
+const exitPoll = 20 * time.Millisecond
+
+// startOnly is a start command without commands for stop and status. Its etcd is found by the data dir, and is stopped
+// by SIGTERM.
+type startOnly struct{ commands }
+
+func (s startOnly) status(context.Context) (serviceStatus, error) {
+	servers, err := s.findServers()
+	return serviceStatus{active: len(servers) > 0}, err
+}
+
+func (s startOnly) apply(ctx context.Context, a restore.Action) error {
+	if a != restore.ActStop {
+		return s.commands.apply(ctx, a)
+	}
+
+	servers, err := s.findServers()
+	if err != nil {
+		return err
+	}
+	for _, pid := range servers {
+		if err := s.terminate(ctx, pid); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// terminate asks a process to end, and waits until it has.
+func (s startOnly) terminate(ctx context.Context, pid int) error {
+	const advice = "stop it by hand and run the same command again"
+	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
+		return s.hostError(restore.HostRunning, advice, "stop etcd, process %d: %v", pid, err)
+	}
+
+	for begun := time.Now(); procs.IsAlive(pid); {
+		if time.Since(begun) > s.timeout() {
+			return s.hostError(restore.HostRunning, advice, "etcd, process %d, did not end within %s", pid, s.timeout())
+		}
+		if err := clock.Sleep(ctx, exitPoll); err != nil {
+			return fmt.Errorf("%s: stop: %w", s.member.Name, err)
+		}
+	}
+	return nil
+}
+
+// findServers returns the processes of the member's etcd. Other programs that use the data dir do not count, and
+// neither does an etcd in a container.
+func (s startOnly) findServers() ([]int, error) {
+	users, err := s.processes()
+	if err != nil {
+		return nil, fmt.Errorf("%s: look for processes: %w", s.member.Name, err)
+	}
+	all, err := launch.FindServerProcesses()
+	if err != nil {
+		return nil, fmt.Errorf("%s: look for processes: %w", s.member.Name, err)
+	}
+
+	var servers []int
+	for _, found := range slices.Concat(users, all) {
+		proc, isTrusted := procs.Read(found.PID, s.isOwnedBy)
+		if !isTrusted || !launch.IsServerProcess(proc) || procs.HasOtherNamespace(proc.PID, "pid") {
+			continue
+		}
+
+		isOfMember := slices.Contains(users, found) || s.isDataDirOf(proc)
+		if isOfMember && !slices.Contains(servers, proc.PID) {
+			servers = append(servers, proc.PID)
+		}
+	}
+	return servers, nil
+}
+
+// isDataDirOf reports whether the settings of an etcd name the member's data dir, also in a config file or by default.
+// That finds an etcd which has not opened its files yet.
+func (s startOnly) isDataDirOf(proc procs.Process) bool {
+	named := launch.FlagsOfProcess(proc, launch.AsFound).DataDir
+	if named == "" || proc.Root != "" { // there, paths mean other places
+		return false
+	}
+	real, err := resolveLinks(named)
+	return err == nil && real == s.data
+}
