@@ -377,7 +377,7 @@ func (x reporter) describeWatches() []string {
 	}
 
 	notes := []string{"all watches were cancelled; restart any client that cannot resume its watches"}
-	if x.Commands.Hook == nil {
+	if x.Commands.Hook == nil && !x.plan.Hostless { // which can lack a configuration
 		notes[0] += " (to automate the restart, configure " + application.HookName + ")"
 	}
 	if p := x.plan.Prepared; p != nil && p.Revision >= x.plan.Source.Revision+catalog.RestoreRaise {

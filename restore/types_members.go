@@ -158,7 +158,13 @@ func (v Service) check(s setting.Section, key string) {
 		if v.Start == "" && !s.Written(key+".start") {
 			s.Add(key+".start", "the key is missing", "write the command that starts etcd in the background")
 		}
-		s.In(key).Both("stop", "status")
+		if hasStop, hasStatus := s.Written(key+".stop"), s.Written(key+".status"); hasStop != hasStatus {
+			missing := ".stop"
+			if hasStop {
+				missing = ".status"
+			}
+			s.Add(key+missing, "the key is missing", "stop and status go together; status exits with 0 while etcd runs")
+		}
 	}
 	if kinds == 1 && !hasCommands && inhibits {
 		s.Add(key, "inhibit and allow belong to a start command",

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
@@ -255,8 +256,7 @@ func Continue(lines []Line, newest map[string]Seen, observed Seen) (line string,
 	}
 	switch {
 	case open.Sight != nil:
-		alerts = append(alerts, "etcd seems restored, but no restore is recorded. If you have used restore --data-dir, "+
-			"run its last step, restore --decision. If not, find out who rebuilt etcd")
+		alerts = append(alerts, problem.UnrecordedRestore)
 	case len(lines) > 0:
 		alerts = append(alerts, "a new history has begun without a restore: "+reason+
 			"; either the cluster was rebuilt by other means, or another cluster is backed up under this name")

@@ -122,11 +122,11 @@ func (d Draft) clusterText(stores []string) string {
 		line("    recipients: %s", inlineList(d.Recipients))
 	}
 	if d.IdentityFile != "" {
-		line("    identity_file: %s # without it, nobody can read the backups: keep a copy elsewhere",
+		line("    identity_file: %s # decrypts the backups: keep a copy elsewhere",
 			setting.Scalar(d.IdentityFile))
 	}
 	if d.SigningKey != "" {
-		line("    signing_key_file: %s\n    signers: %s", setting.Scalar(d.SigningKey),
+		line("    signing_key_file: %s # signs new backups\n    signers: %s", setting.Scalar(d.SigningKey),
 			inlineList(setting.Texts(d.Signers)))
 	}
 	switch {
@@ -135,11 +135,11 @@ func (d Draft) clusterText(stores []string) string {
 		line("    objectives: {rpo: 90m} # requorum check reports an older backup")
 	case !d.isForRepair:
 		line("    schedules: # as in a crontab, in UTC, for requorum serve")
-		line("      snapshot: \"@hourly\"\n      verify: \"@daily\"")
+		line("      snapshot: \"@hourly\" # takes a backup\n      verify: \"@daily\" # reads backups back, and checks them")
 		if len(d.Recipients) == 0 || d.IdentityFile != "" { // a drill decrypts a backup
 			line("      drill: \"@weekly\" # rehearses a restore on this machine")
 		}
-		line("    capture: 5s # requorum serve also copies new writes to the store, this often")
+		line("    capture: 5s # serve also saves new writes to the store, this often")
 	}
 	if !d.isForRepair {
 		line("    retention: {within: 1d, hourly: 48, daily: 14, weekly: 8} # which backups are kept")
@@ -273,10 +273,12 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s    service: %s", comment,
 				inlineMap("systemd", s.Systemd, "static_pod", s.StaticPod, "docker", s.Docker))
 		default:
-			line("    %s    service: # if etcd gets a systemd unit, write service: {systemd: UNIT}", comment)
+			line("    %s    service:", comment)
 			line("    %s      # A restore starts etcd with this command.", comment)
-			line("    %s      # etcd's log is then in %s.requorum/start.log", comment, safetext.Line(flags.DataDir))
+			line("    %s      # etcd then logs to %s.requorum/start.log", comment, safetext.Line(flags.DataDir))
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
+			line("    %s      # If you later run etcd under systemd, replace the line above by:", comment)
+			line("    %s      # systemd: etcd.service", comment)
 		}
 	}
 }

@@ -20,6 +20,8 @@ type Part struct {
 	First, Last int64
 	// NextLine is the line that begins after a gap. If a restore opened it, most of these revisions were never written.
 	NextLine string
+	// NextLineStart is the revision to which a restore has raised NextLine, or 0. Only later revisions were written there.
+	NextLineStart int64
 
 	timeline catalog.Timeline
 	now      time.Time
@@ -65,7 +67,7 @@ func (f *Finder) Parts(ctx context.Context, first, last int64) (parts []Part, er
 	next := ""
 	for _, t := range timelines {
 		if end := newest(t); last > end {
-			parts = append(parts, Part{First: max(first, end+1), Last: last, NextLine: next})
+			parts = append(parts, f.gapBefore(next, max(first, end+1), last))
 			last = end
 		}
 		found, rest, err := f.partsOf(ctx, t, first, last)
@@ -83,6 +85,15 @@ func (f *Finder) Parts(ctx context.Context, first, last int64) (parts []Part, er
 	}
 	slices.Reverse(parts)
 	return f.preferCaptured(ctx, parts)
+}
+
+// gapBefore returns a gap after which a line begins. line can be "".
+func (f *Finder) gapBefore(line string, first, last int64) Part {
+	gap := Part{First: first, Last: last, NextLine: line}
+	if start := f.firstRevision(line); start >= catalog.RestoreRaise {
+		gap.NextLineStart = start
+	}
+	return gap
 }
 
 // liveParts returns the parts after the newest backup of t, the newest first. If the live source cannot be read, it
@@ -122,7 +133,7 @@ func (f *Finder) liveParts(ctx context.Context, t catalog.Timeline, first, last 
 	if last = min(last, start-1); first <= last {
 		gap := Part{First: first, Last: last}
 		if live.Line != stored.Line {
-			gap.NextLine = live.Line
+			gap = f.gapBefore(live.Line, first, last)
 		}
 		parts = append(parts, gap)
 	}

@@ -170,7 +170,8 @@ func (u *unit) waitListing(ctx context.Context, stop <-chan struct{}, c Cluster,
 		case <-tick.C:
 			stored := u.current().Stored
 			mayEnd := stored != nil && (stored.Readiness.HasFailed() || len(stored.Holds) > 0)
-			if mayEnd || u.s.problems.critical(c.Name, backupSource) || u.acknowledged(ctx, c) {
+			mayBegin := len(u.doubted()) > 0 && !u.s.problems.critical(c.Name, doubtSource) // see timeToRecord
+			if mayEnd || mayBegin || u.s.problems.critical(c.Name, backupSource) || u.acknowledged(ctx, c) {
 				return true
 			}
 		}

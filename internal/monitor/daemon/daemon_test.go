@@ -524,6 +524,40 @@ func TestRestoreEndsSuspicion(t *testing.T) {
 	})
 }
 
+// A backup between the two calls of restore --data-dir alerts no one, unless the second call is left out.
+func TestRestoreHasTimeToBeRecorded(t *testing.T) {
+	for _, isRecorded := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			repo := memoryRepository(t, "dcs")
+			work := recorded(repo, "backup", func(context.Context) (Report, error) {
+				return Report{Backup: "b1", Alerts: []string{problem.UnrecordedRestore}}, nil
+			})
+			_, j, stop := serve(t, Options{}, Cluster{Name: "dcs", Repository: repo,
+				Jobs: map[Kind]Job{Snapshot: {Schedule: every(t, "0 * * * *"), Record: "backup", Work: work}}})
+			defer stop()
+
+			time.Sleep(timeToRecord - 2*time.Minute)
+			if j.told() != "" {
+				t.Errorf("before the time is up, it has reported %q", j.told())
+			}
+
+			want := suspicion
+			if isRecorded {
+				want = ""
+				restore := catalog.Run{ID: catalog.NewID(catalog.KindRun), Kind: catalog.RestoreRecords, Outcome: "ok",
+					Cluster: "dcs", Started: time.Now(), Ended: time.Now(), Seen: &catalog.Seen{}}
+				if err := repo.Record(t.Context(), restore); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(5 * time.Minute)
+			if j.told() != want {
+				t.Errorf("it has reported %q, want %q", j.told(), want)
+			}
+		})
+	}
+}
+
 // Someone who acknowledges a suspicious backup ends the report within minutes, also after a new start, and until
 // another backup shows the same.
 func TestSuspiciousBackupIsAcknowledged(t *testing.T) {

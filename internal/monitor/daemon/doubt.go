@@ -20,6 +20,10 @@ import (
 // end the report.
 const doubtDuration = 24 * time.Hour
 
+// timeToRecord is how long a person has for the last call of restore --data-dir, which records the restore. Writes that
+// the restored cluster lacks are reported at once, by another problem.
+const timeToRecord = 15 * time.Minute
+
 // doubtSource is the source of the problem of suspicious backups.
 const doubtSource = "doubts"
 
@@ -118,8 +122,17 @@ func (u *unit) suspect(now time.Time, found map[string]doubt, settled []string) 
 			s.doubts[text] = d
 		}
 		maps.DeleteFunc(s.doubts, func(_ string, d doubt) bool { return now.Sub(d.record.Started) > doubtDuration })
-		u.s.problems.replace(u.name, s, nil, suspicious(u.name, s.doubts)...)
+		u.s.problems.replace(u.name, s, nil, suspicious(u.name, findDue(s.doubts, now))...)
 	})
+}
+
+// findDue returns the doubts without that of a restore which a person may still be finishing.
+func findDue(doubts map[string]doubt, now time.Time) map[string]doubt {
+	due := maps.Clone(doubts)
+	if d, found := due[problem.UnrecordedRestore]; found && now.Sub(d.record.Started) < timeToRecord {
+		delete(due, problem.UnrecordedRestore)
+	}
+	return due
 }
 
 // suspicious returns the problem that contains all doubts about the backups of a cluster, if there are any.

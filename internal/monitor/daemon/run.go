@@ -185,7 +185,7 @@ func (s *Service) execute(ctx context.Context, c Cluster, run Run, work Work) Re
 	took := r.Ended.Sub(run.Started).Round(time.Millisecond)
 	switch words := sayEnd(run.Kind, r, took); r.Outcome {
 	case OK:
-		log.Info("run is done", "took", took, "backup", r.Backup, words)
+		log.Info("run is done", "outcome", string(r.Outcome), "took", took, "backup", r.Backup, words)
 	case Skipped:
 		log.Warn("run is left out", "reason", string(r.Reason), "error", r.Err, words)
 	default:

@@ -98,7 +98,7 @@ func (w *Writer) describeSource(p restore.Plan) string {
 	if p.Prepared != nil {
 		keys := Keys(p.Prepared.Keys)
 		if s.Captured > 0 && !s.Past {
-			keys = "the result has " + keys
+			keys = keys + " in all"
 		}
 		facts = append(facts, keys)
 	}
@@ -140,7 +140,7 @@ func (w *Writer) describeNewMembers(p restore.Plan) {
 	for _, m := range p.Members {
 		members = append(members, m.Name+"="+m.PeerURL)
 	}
-	w.line("  The restored cluster will run etcd %s, with %s: %s", p.TargetVersion,
+	w.line("  The data is prepared for etcd %s, with %s: %s", p.TargetVersion,
 		catalog.Count(len(members), "member"), join(members))
 }
 

@@ -17,7 +17,7 @@ func BriefLog(a *App, whole slog.Handler) slog.Handler {
 }
 
 // bookkeepingKeys are attributes of ordinary entries. With the last two, the end of a problem would look like an alert.
-var bookkeepingKeys = []string{"late", "attempt", "stream", "after", "severity", "what"}
+var bookkeepingKeys = []string{"due", "late", "attempt", "stream", "after", "severity", "what"}
 
 type briefLog struct{ slog.Handler }
 

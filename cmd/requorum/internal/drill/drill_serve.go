@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"time"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
@@ -42,7 +43,8 @@ func DrillWork(t *wiring.Target) daemon.Work {
 			return daemon.Report{}, err
 		}
 		log.Info("the drill is reported", "outcome", string(report.Outcome), "source", report.Source.ID,
-			"rpo_seconds", report.RPOSeconds, "rto_seconds", report.RTOSeconds, "report", report.Report,
+			"rpo_seconds", roundSeconds(report.RPOSeconds), "rto_seconds", roundSeconds(report.RTOSeconds),
+			"report", report.Report,
 			onscreen.Say("drill result: %s (report: requorum drills show %s)", report.Outcome, report.ID))
 		if f := report.Failure; f != nil && report.Outcome == drills.Missed {
 			text := fmt.Sprintf("%s (drill %s, which proved the restore); try: %s", f.Found, report.ID, f.Try)
@@ -93,3 +95,6 @@ func LastDrill(t *wiring.Target, repo *repository.Repository) func(context.Conte
 			RTO: clock.Seconds(last.RTOSeconds)}, nil
 	}
 }
+
+// roundSeconds rounds to whole milliseconds.
+func roundSeconds(seconds float64) float64 { return math.Round(seconds*1000) / 1000 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/history/objects"
 )
@@ -65,11 +64,11 @@ func (k *kubeCall) printLog(ctx context.Context, f kubeLogFlags) error {
 		})
 	}
 	warnOfGaps(k.App, parts)
-	const columns = "%-10v  %-20s  %-20s  %-8s  %s\n"
-	w := k.data()
-	fmt.Fprintf(w, columns, "REVISION", "CHANGED AFTER", "CHANGED BEFORE", "CHANGE", "OBJECT")
+	const columns = "%-10v  %s  %-8s  %s\n"
+	w, times := k.data(), newTimeColumn(k.App)
+	fmt.Fprintf(w, columns, "REVISION", times.header(), "CHANGE", "OBJECT")
 	return cmp.Or(each(func(c objects.Change) error {
-		_, err := fmt.Fprintf(w, columns, c.Revision, cli.TimeOrDash(c.After), cli.TimeOrDash(c.Before), c.What, c.String())
+		_, err := fmt.Fprintf(w, columns, c.Revision, times.next(c.After, c.Before), c.What, c.String())
 		return err
 	}), w.Flush())
 }

@@ -134,7 +134,7 @@ func RunLog(ctx context.Context, env *wiring.Env, f LogFlags, name string, keys 
 		return err
 	}
 	for _, part := range parts {
-		if !part.IsGap() {
+		if !part.IsGap() && !t.IsBriefScreen() {
 			t.PrintNote("revisions %d to %d, from %s", part.First, part.Last, part.Source)
 		}
 	}
@@ -147,9 +147,10 @@ func RunLog(ctx context.Context, env *wiring.Env, f LogFlags, name string, keys 
 		})
 	}
 	warnOfGaps(t.App, parts)
-	w := bufio.NewWriter(env.Out)
-	fmt.Fprintf(w, changeColumns, "REVISION", "CHANGED AFTER", "CHANGED BEFORE", "CHANGE", "BYTES", "KEY")
-	if err := eachChange(ctx, finder, parts, keys, f.values, func(c keyChange) error { return c.print(w) }); err != nil {
+	w, times := bufio.NewWriter(env.Out), newTimeColumn(t.App)
+	fmt.Fprintf(w, changeColumns, "REVISION", times.header(), "CHANGE", "BYTES", "KEY")
+	printRow := func(c keyChange) error { return c.print(w, times) }
+	if err := eachChange(ctx, finder, parts, keys, f.values, printRow); err != nil {
 		return err
 	}
 	return w.Flush()
@@ -167,15 +168,17 @@ func gapsOf(parts []state.Part) (gaps []map[string]int64) {
 
 func warnOfGaps(a *cli.App, parts []state.Part) {
 	for _, part := range parts {
-		switch {
-		case !part.IsGap():
-		case part.NextLine != "":
-			a.PrintNote("revisions %d to %d are in no backup: line %s begins after them, and a restore leaves revisions "+
-				"out", part.First, part.Last, part.NextLine)
-		default:
+		if !part.IsGap() {
+			continue
+		}
+
+		skipped := min(part.Last, part.NextLineStart)
+		if skipped >= part.First {
+			a.PrintNote("a restore skipped the revision numbers %d to %d", part.First, skipped)
+		}
+		if lost := max(part.First, skipped+1); lost <= part.Last {
 			a.PrintNote("warning: revisions %d to %d are in no backup: they were compacted before the next one, or "+
-				"their captured changes are lost",
-				part.First, part.Last)
+				"their captured changes are lost", lost, part.Last)
 		}
 	}
 }
@@ -200,7 +203,7 @@ func findParts(ctx context.Context, t *wiring.Target, finder *state.Finder, f Lo
 	return parts, t.AddOtherClusters(ctx, err)
 }
 
-const changeColumns = "%-10v  %-20s  %-20s  %-6s  %8v  %s\n"
+const changeColumns = "%-10v  %s  %-6s  %8v  %s\n"
 
 // keyChange is a put or a deletion, which happened between two times. They are zero if unknown.
 type keyChange struct {
@@ -239,13 +242,13 @@ func (c keyChange) kind() string {
 	return "put"
 }
 
-func (c keyChange) print(w io.Writer) error {
+func (c keyChange) print(w io.Writer, times *timeColumn) error {
 	size := fmt.Sprint(c.ValueSize)
 	if c.Deleted {
 		size = "-"
 	}
-	_, err := fmt.Fprintf(w, changeColumns, c.ModRevision, cli.TimeOrDash(c.after), cli.TimeOrDash(c.before), c.kind(),
-		size, safetext.Line(c.Key))
+	_, err := fmt.Fprintf(w, changeColumns, c.ModRevision, times.next(c.after, c.before), c.kind(), size,
+		safetext.Line(c.Key))
 	if err == nil && c.value != nil {
 		text := strings.TrimSuffix(safetext.Text(string(c.value)), "\n")
 		_, err = fmt.Fprintf(w, "    %s\n", strings.ReplaceAll(text, "\n", "\n    "))

@@ -42,8 +42,8 @@ func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 		Long: `Puts keys back into the running cluster, after you confirm. A single KEY gets the value that it had
 before it was deleted or overwritten.
 
-To put back many keys, give --prefix, and --at with a time before the mistake. That only creates missing keys;
---overwrite also resets changed ones.
+To put back many keys, give --prefix, and --at with a time before the mistake. That puts back the deleted keys. Add
+--overwrite to put back overwritten keys, too.
 
 It always skips keys with a lease, and Patroni's keys (except "config"). If a key changes during the run, or its old
 value is unknown, it skips that key and exits with 3.
@@ -52,6 +52,7 @@ Before it writes, it saves a safety copy, which is kept for 30 days. The output 
 the writes. After an interruption, repeat the same command.`,
 		Example: `  requorum restore-keys etcd /app/config
   requorum restore-keys etcd /app/ --prefix --at "2h ago"
+  requorum restore-keys etcd /app/config --at "2h ago" --overwrite --yes
   requorum restore-keys default /app/config --store /mnt/backups`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			flagsNameKeys := len(f.Prefixes)+len(f.keys) > 0 || f.undo != ""
@@ -77,20 +78,22 @@ the writes. After an interruption, repeat the same command.`,
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.Prefixes, "prefix", nil,
-		"all keys that begin with `PREFIX`; may be repeated. You can also write PREFIX --prefix, as with etcdctl")
+		"all keys that begin with `PREFIX`, as they were at --at (default: in the newest backup); may be repeated")
 	cli.AddKeyIsPrefix(cmd, &isPrefix)
 	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
 	wiring.AddAt(cmd, &f.At)
 	flags.Lookup("at").Usage = "take the values from this `POINT`: a revision, a moment such as \"2h ago\", or a " +
-		"backup ID. With --prefix or --overwrite, the default is the newest backup"
-	flags.BoolVar(&f.Overwrite, "overwrite", false, "also reset keys whose value has changed")
+		"backup ID"
+	flags.BoolVar(&f.Overwrite, "overwrite", false, 
+		"also put back keys that were overwritten, as they were at --at (default: in the newest backup)")
 	flags.BoolVar(&f.Exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")
 	flags.StringVar(&f.undo, "undo", "", "undo the restore-keys run that printed this `ID`")
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept keys from a backup of another cluster")
 	flags.BoolVar(&f.IgnoreQuota, "ignore-quota", false, "write the keys even if they could fill etcd's quota")
 	cli.AddPlan(cmd, &f.dryRun, "only show what would be written")
-	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask, and replace no existing key without --overwrite")
+	flags.BoolVarP(&f.Yes, "yes", "y", false,
+		"for scripts: do not ask. To replace a key that exists, a script must also give --overwrite")
 	f.from.AddCluster(cmd)
 	return cmd
 }

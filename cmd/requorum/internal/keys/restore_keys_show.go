@@ -105,7 +105,7 @@ func (r *keysRun) noteValues(s restorekeys.Step) {
 	r.target.PrintNote("  value put back:  %s", describe(s.Before))
 
 	since := advice.Flag{Name: "--since", Value: strconv.FormatInt(s.Before.ModRevision, 10)}
-	r.target.PrintNote("  its history:     %s", r.spellValues(since))
+	r.target.PrintNote("  to see both:     %s", r.spellValues(since))
 }
 
 // noteUnknownKeys warns of each singly named key that a state lacks, because its name may be mistyped, or a prefix.

@@ -187,8 +187,10 @@ func describeBackups(a *cli.App, c *check.Result) string {
 	switch {
 	case a.IsBriefScreen() && c.HasAllStored():
 		return last + ", no unsaved changes"
-	case a.IsBriefScreen() && c.Serving == health.ServingYes: // if they are late, a problem has the time
+	case a.IsBriefScreen() && c.Serving == health.ServingYes && isBehind: // a problem has the time
 		return last + ", newest changes not saved yet"
+	case a.IsBriefScreen() && c.Serving == health.ServingYes:
+		return last + ", newest changes not saved yet (normal for a few seconds)"
 	case a.IsBriefScreen():
 		return last + ", changes saved until " + summary.Moment(c.Capture.StoredUntil, cli.Now())
 	case isBehind:

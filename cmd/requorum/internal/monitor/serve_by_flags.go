@@ -109,13 +109,13 @@ func logPlan(ctx context.Context, t *wiring.Target, from wiring.SourceFlags) {
 	if isEncrypted {
 		encryption = "encrypted"
 	}
-	log.Info("will back up, and capture changes", "endpoints", endpoints, "stores", stores, "schedule", schedule,
-		"capture", cl.Capture.String(), "encrypted", isEncrypted,
+	log.Info("will back up, and save new writes in between", "endpoints", endpoints, "stores", stores, "schedule", schedule,
+		"save_writes_every", cl.Capture.String(), "encrypted", isEncrypted,
 		onscreen.Say("will back up %s to %s (%s, %s)", endpoints, stores, schedule, encryption))
 
 	if r := cl.Retention; r != nil {
 		keep := strings.Join(from.Keep, ",")
-		log.Info("will delete the backups that no rule keeps", "keep", keep, "minimum", r.Minimum,
+		log.Info("will delete the backups that no rule keeps", "keep", keep, "never_fewer_than", r.Minimum,
 			onscreen.Say("will keep backups by the rules %s, and never fewer than %d", keep, r.Minimum))
 	} else {
 		log.Info("will delete nothing, because there is no --keep")

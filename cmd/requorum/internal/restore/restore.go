@@ -25,20 +25,21 @@ func NewRestoreCommand(env *wiring.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore CLUSTER",
 		Short: "Rebuild the whole cluster from a backup, and prove it",
-		Long: `Shows what it will do and what is lost, and asks. Then it stops etcd, gives every member the restored data,
-starts etcd, and checks that etcd and its clients, such as Patroni, work again. The old data dirs are kept
-as DIR.before-RUN. To undo a restore, run "requorum rollback".
+		Long: `Rebuilds the cluster from a backup. There are two ways.
 
-If the plan has a risk that you could avoid, such as replacing a healthy cluster, it refuses with exit code 14. It then
-names the flag that accepts that risk. After an interruption, repeat the same command.
+With the configuration from init, it shows what it will do and what is lost, and asks. Then it stops etcd, gives every
+member the restored data, starts etcd, and checks that etcd and its clients, such as Patroni, work again. It keeps the
+old data dirs. To undo the restore, run "requorum rollback".
 
-With --data-dir, it needs no configuration, root or SSH, and CLUSTER is optional. It then asks only what it
-cannot find out itself. You stop and start etcd yourself:
+With --data-dir, it needs no configuration, root or SSH, and CLUSTER is optional. You stop and start etcd yourself:
   1. requorum restore --store URL --data-dir DIR [--at '10m ago']
   2. Start etcd.
   3. Run the command that step 1 printed, which verifies the restore.
 
-With several members or with Patroni, run step 1 on one host only. It prints what to run on each host.`,
+With several members or with Patroni, run step 1 on one host only. It prints what to run on each host.
+
+If a restore has a risk that you could avoid, such as replacing a healthy cluster, it refuses with exit code 14. It then
+names the flag that accepts that risk. After an interruption, repeat the same command.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
 				return cli.Usage("to restore backup %s: %s", args[1], env.Mention("restore", args[0], "--at", args[1]))

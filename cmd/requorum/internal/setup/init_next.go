@@ -42,7 +42,7 @@ func (e ending) nextSteps(a *cli.App) []nextStep {
 	case e.flags.cron:
 		return append(steps, nextStep{"crontab -e", "add these lines:"})
 	case !e.Service:
-		return append(steps, nextStep{program + "serve", "backs up every hour, as long as it runs"})
+		return append(steps, nextStep{program + "serve", "while it runs, it backs up hourly and saves new writes"})
 	case e.Restore && !e.hasTriedTimer:
 		return append(steps, nextStep{program + "init " + e.Cluster + " --daily-check",
 			"check daily whether a restore would work"})
