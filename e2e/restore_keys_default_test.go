@@ -3,6 +3,7 @@ package e2e
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -147,7 +148,13 @@ func TestOverwrittenKeyNeedsOneCallOnATerminal(t *testing.T) {
 	etcdtest.Put(t, s.Client(t), "/app/01", "oops")
 	const answered = "| script -qec 'requorum restore-keys dcs /app/01' /dev/null"
 
-	s.typed("printf 'no\\nno\\nno\\n' "+answered, command.ExitError)
+	if shown := s.typed("printf 'no\\nno\\nno\\n' "+answered, command.ExitError); strings.Contains(shown, "oops") {
+		t.Errorf("a value is shown unasked:\n%s", shown)
+	}
+	shown := s.typed("printf 'show\\nno\\n' "+answered, command.ExitError)
+	if !regexp.MustCompile(`now:\s+oops\s+value put back:\s+good\s+Type the`).MatchString(shown) {
+		t.Errorf("the values are not shown before the next question:\n%s", shown)
+	}
 	s.expectValue("/app/01", "oops")
 
 	s.typed("echo dcs "+answered, command.ExitOK)

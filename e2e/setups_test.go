@@ -326,6 +326,7 @@ func TestInitAddsCluster(t *testing.T) {
 	t.Parallel()
 	inPrivate(t, `
 up one 2379; ${init/unencrypted/encrypt}; cp requorum.yaml first
+requorum init --cron && exit 9
 requorum init dsc || echo "code $?"; cmp first requorum.yaml
 up two 3379; requorum init events --endpoints http://127.0.0.1:3379
 sed /capture:/d first >cron.yaml; requorum -c cron.yaml init --cron --endpoints http://127.0.0.1:3379 && exit 9
@@ -333,7 +334,7 @@ up three 4379; requorum init third --endpoints http://127.0.0.1:4379 --store b -
 diff first requorum.yaml | grep '^<' && exit 9
 grep -c identity_file requorum.yaml; grep 'stores: ' requorum.yaml; requorum verify events; requorum config check`).
 		Exits(t, command.ExitOK, "has this etcd already, as dcs", "code 2", "events: backup b", "third: backup b",
-			"lead to another cluster than dcs",
+			"lead to another cluster than dcs", "delete the line capture in requorum.yaml",
 			"2\n    stores: [main]\n    stores: [main]\n    stores: [main, store2]\n", "ok, 3 clusters, 2 stores")
 }
 

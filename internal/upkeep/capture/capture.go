@@ -178,7 +178,7 @@ func sayInterrupted(err error) slog.Attr {
 var errBroken = errors.New("capture restarts by itself, with a new backup")
 
 // errNewID means that another cluster answers than before, as after a restore. The id follows it.
-var errNewID = errors.New("the cluster has the new id")
+var errNewID = errors.New("as is normal after a restore, the cluster has the new id")
 
 // runSession returns why the session has ended.
 func (c *capture) runSession(ctx context.Context, attempt int) (err error) {

@@ -125,23 +125,12 @@ func noteRanges(ctx context.Context, a *cli.App, repo *repository.Repository, sn
 	shown := exact[max(0, len(exact)-summaryRanges):]
 
 	a.PrintNote("with restore --at, you can also go back to:")
-	for i, r := range shown {
-		if isNewest := i == len(shown)-1; isNewest && isGrowing(a, r) {
-			a.PrintNote("  any time from %s to the last saved write", summary.Moment(r.From, cli.Now()))
-			continue
-		}
+	for _, r := range shown {
 		a.PrintNote("  %s", describeRange(a, r))
 	}
 	if len(shown) < len(ranges) {
 		a.PrintNote("--ranges shows the earlier revisions, and the gaps")
 	}
-}
-
-// isGrowing reports whether a screen leaves out the end of the newest range. While no one writes, that time stays at the
-// last backup, and people take it for a stalled capture.
-func isGrowing(a *cli.App, r catalog.Range) bool {
-	hasDuration := !r.From.IsZero() && r.From.Before(r.Until)
-	return a.IsBriefScreen() && hasDuration && cli.Now().Sub(r.Until) < time.Hour
 }
 
 // describeRange returns the revisions of a range, and its times if it has a duration. A screen then gets only the

@@ -15,7 +15,7 @@ type timeColumn struct {
 }
 
 const (
-	periodColumn = "%-32s"
+	periodColumn = "%-36s"
 	twoColumns   = "%-20s  %-20s"
 )
 
@@ -23,7 +23,7 @@ func newTimeColumn(a *cli.App) *timeColumn { return &timeColumn{isBrief: a.IsBri
 
 func (c *timeColumn) header() string {
 	if c.isBrief {
-		return fmt.Sprintf(periodColumn, "CHANGED BETWEEN (UTC)")
+		return fmt.Sprintf(periodColumn, "TIME (UTC)")
 	}
 	return fmt.Sprintf(twoColumns, "EARLIEST", "LATEST")
 }
@@ -43,13 +43,14 @@ func (c *timeColumn) next(earliest, latest time.Time) string {
 }
 
 func describePeriod(earliest, latest time.Time) string {
+	const withDay = "Jan 2 15:04:05"
 	switch {
 	case latest.IsZero():
 		return "unknown"
 	case earliest.IsZero():
-		return "before " + latest.Format(time.DateTime)
+		return "before " + latest.Format(withDay)
 	case earliest.Format(time.DateOnly) == latest.Format(time.DateOnly):
-		return earliest.Format(time.DateTime) + " and " + latest.Format(time.TimeOnly)
+		return earliest.Format("Jan 2 between 15:04:05") + " and " + latest.Format(time.TimeOnly)
 	}
-	return earliest.Format(time.DateTime) + " and " + latest.Format(time.DateTime)
+	return "between " + earliest.Format(withDay) + " and " + latest.Format(withDay)
 }

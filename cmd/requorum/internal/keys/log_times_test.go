@@ -15,11 +15,11 @@ func TestTimeColumn(t *testing.T) {
 		want             string
 	}{
 		{time.Time{}, time.Time{}, "unknown"},
-		{time.Time{}, at(10), "before 2027-01-04 23:59:10"},
-		{at(51), at(52), "2027-01-04 23:59:51 and 23:59:52"},
-		{at(50), at(59), "2027-01-04 23:59:51 and 23:59:59"},
-		{at(40), at(41), "2027-01-04 23:59:40 and 23:59:41"},
-		{at(59), at(61), "2027-01-04 23:59:59 and 2027-01-05 00:00:01"},
+		{time.Time{}, at(10), "before Jan 4 23:59:10"},
+		{at(51), at(52), "Jan 4 between 23:59:51 and 23:59:52"},
+		{at(50), at(59), "Jan 4 between 23:59:51 and 23:59:59"},
+		{at(40), at(41), "Jan 4 between 23:59:40 and 23:59:41"},
+		{at(59), at(61), "between Jan 4 23:59:59 and Jan 5 00:00:01"},
 	} {
 		if got := strings.TrimSpace(screen.next(change.earliest, change.latest)); got != change.want {
 			t.Errorf("the screen shows %q, want %q", got, change.want)

@@ -51,7 +51,7 @@ value is unknown, it skips that key and exits with 3.
 Before it writes, it saves a safety copy, which is kept for 30 days. The output ends with the command that undoes
 the writes. After an interruption, repeat the same command.`,
 		Example: `  requorum restore-keys etcd /app/config
-  requorum restore-keys etcd /app/ --prefix --at "2h ago"
+  requorum restore-keys etcd --prefix /app/ --at "2h ago"
   requorum restore-keys etcd /app/config --at "2h ago" --overwrite --yes
   requorum restore-keys default /app/config --store /mnt/backups`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -78,15 +78,15 @@ the writes. After an interruption, repeat the same command.`,
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.Prefixes, "prefix", nil,
-		"all keys that begin with `PREFIX`, as they were at --at (default: in the newest backup); may be repeated")
+		"all keys that begin with `PREFIX`; may be repeated")
 	cli.AddKeyIsPrefix(cmd, &isPrefix)
 	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
 	wiring.AddAt(cmd, &f.At)
 	flags.Lookup("at").Usage = "take the values from this `POINT`: a revision, a moment such as \"2h ago\", or a " +
-		"backup ID"
+		"backup ID. With --prefix or --overwrite, the default is the newest backup"
 	flags.BoolVar(&f.Overwrite, "overwrite", false, 
-		"also put back keys that were overwritten, as they were at --at (default: in the newest backup)")
+		"with --prefix, --at or --yes: also put back keys that were overwritten")
 	flags.BoolVar(&f.Exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")
 	flags.StringVar(&f.undo, "undo", "", "undo the restore-keys run that printed this `ID`")
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept keys from a backup of another cluster")
@@ -156,7 +156,7 @@ func RunRestoreKeys(ctx context.Context, env *wiring.Env, f RestoreKeysFlags, na
 	if err := run.show(ctx, plan, previous, decision); err != nil {
 		return err
 	}
-	if err := confirmWrites(ctx, t, decision); err != nil {
+	if err := run.confirmWrites(ctx, decision); err != nil {
 		return err
 	}
 	return run.carryOut(ctx, plan, decision)
@@ -288,15 +288,20 @@ func printOutcome(t *wiring.Target, f RestoreKeysFlags, point state.Point, steps
 }
 
 // confirmWrites announces the decision. If it needs a confirmation, confirmWrites returns an error unless it gets one.
-func confirmWrites(ctx context.Context, t *wiring.Target, d writeDecision) error {
-	keys := catalog.Count(len(d.writes), "key")
+func (r *keysRun) confirmWrites(ctx context.Context, d writeDecision) error {
+	t, keys := r.target, catalog.Count(len(d.writes), "key")
 
 	switch d.action {
 	case showOnly:
 		t.PrintNote("would write %s", keys)
 	case writeIfConfirmed:
 		t.PrintNote("This changes %s in the running cluster %q.", keys, t.Cluster.Name)
-		confirmed, err := t.AskName(ctx)
+
+		var show func() error
+		if step, isOnlyWrite := r.onlyOverwrite(d); isOnlyWrite {
+			show = func() error { return showValues(t.Err, step) }
+		}
+		confirmed, err := t.AskNameOrShow(ctx, "both values", show)
 		if err != nil || !confirmed {
 			return errors.Join(err, errors.New("not confirmed: nothing was written"))
 		}

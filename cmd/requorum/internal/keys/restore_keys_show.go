@@ -2,7 +2,9 @@ package keys
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 
@@ -39,8 +41,8 @@ func (r *keysRun) show(ctx context.Context, plan keysPlan, previous *keysPlan, d
 			return err
 		}
 	}
-	if r.flags.onlyKey() != "" && len(d.writes) == 1 && d.action != writeAtOnce {
-		r.noteValues(d.writes[0])
+	if step, isOnlyWrite := r.onlyOverwrite(d); isOnlyWrite && d.action != writeAtOnce {
+		r.noteValues(step, d.action)
 	}
 
 	r.offerBetter(ctx, plan, previous, d)
@@ -92,20 +94,39 @@ func (r *keysRun) offerPrevious(previous keysPlan) {
 	fmt.Fprintf(r.target.Err, "  %s\n", repeated)
 }
 
-// noteValues describes both values of an overwritten key. It does not print them, because they can be secrets.
-func (r *keysRun) noteValues(s restorekeys.Step) {
-	if s.Before == nil || s.After == nil {
-		return
+// onlyOverwrite returns the step of a call that names one key, and replaces its value.
+func (r *keysRun) onlyOverwrite(d writeDecision) (_ restorekeys.Step, found bool) {
+	if r.flags.onlyKey() == "" || len(d.writes) != 1 {
+		return restorekeys.Step{}, false
+	}
+	step := d.writes[0]
+	return step, step.Before != nil && step.After != nil
+}
+
+// showValues prints both values of an overwritten key, for a person who has asked for them.
+func showValues(w io.Writer, s restorekeys.Step) error {
+	now, errNow := s.After.Value()
+	past, errPast := s.Before.Value()
+	if err := errors.Join(errNow, errPast); err != nil {
+		return fmt.Errorf("read the values: %w", err)
 	}
 
+	_, err := fmt.Fprintf(w, "  value now:\n%s  value put back:\n%s", indentValue(now), indentValue(past))
+	return err
+}
+
+// noteValues describes both values of an overwritten key. It does not print them, because they can be secrets.
+func (r *keysRun) noteValues(s restorekeys.Step, action writeAction) {
 	describe := func(k *keydiff.Key) string {
 		return fmt.Sprintf("%s, written at revision %d", catalog.Count(int(k.ValueSize), "byte"), k.ModRevision)
 	}
 	r.target.PrintNote("  value now:       %s", describe(s.After))
 	r.target.PrintNote("  value put back:  %s", describe(s.Before))
 
-	since := advice.Flag{Name: "--since", Value: strconv.FormatInt(s.Before.ModRevision, 10)}
-	r.target.PrintNote("  to see both:     %s", r.spellValues(since))
+	if action == showOnly { // otherwise the question offers them
+		since := advice.Flag{Name: "--since", Value: strconv.FormatInt(s.Before.ModRevision, 10)}
+		r.target.PrintNote("  to see both:     %s", r.spellValues(since))
+	}
 }
 
 // noteUnknownKeys warns of each singly named key that a state lacks, because its name may be mistyped, or a prefix.

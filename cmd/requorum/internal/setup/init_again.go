@@ -32,6 +32,10 @@ func initAgain(ctx context.Context, env *wiring.Env, name string, f initFlags) e
 		return cli.Usage("%s exists and is not overwritten, and %s asks for something else: edit the file, or leave the "+
 			"flag out", env.ConfigFile, flag)
 	}
+	if f.cron && cl.Capture > 0 {
+		return cli.Usage("cron cannot save the writes between backups, which only serve does. To use cron all the "+
+			"same, delete the line capture in %s, and repeat this command", env.ConfigFile)
+	}
 	if len(f.Endpoints) > 0 {
 		given, configured := askFingerprint(ctx, t, f.Endpoints), askFingerprint(ctx, t, nil)
 		if given != "" && configured != "" && given != configured {
@@ -155,8 +159,6 @@ func (f *initFlags) findContradiction(cfg *config.Config, cl *config.Cluster) st
 		return "--cert"
 	case f.Username != "" && f.Username != cl.Username:
 		return "--username"
-	case f.cron && cl.Capture > 0:
-		return "--cron, which does not work with the setting capture,"
 	}
 	return ""
 }

@@ -14,8 +14,21 @@ import (
 // AskName asks a person to type the name of the cluster, and reports whether the answer was right. It asks again after
 // a typing mistake, but not after an empty line or a no.
 func (t *Target) AskName(ctx context.Context) (bool, error) {
-	for range 3 {
-		answer, err := t.Ask(ctx, fmt.Sprintf("Type the cluster's name, %q, to continue: ", t.Cluster.Name))
+	return t.AskNameOrShow(ctx, "", nil)
+}
+
+// AskNameOrShow is [Target.AskName] with a further answer, which calls show and asks again. what names the things that
+// show prints. If show is nil, there is no such answer.
+func (t *Target) AskNameOrShow(ctx context.Context, what string, show func() error) (bool, error) {
+	const showWord = "show"
+	for mistakes := 0; mistakes < 3; {
+		question := fmt.Sprintf("Type the cluster's name, %q, to continue: ", t.Cluster.Name)
+		if show != nil {
+			question = fmt.Sprintf("Type %q to see %s, or the cluster's name, %q, to continue: ", showWord, what,
+				t.Cluster.Name)
+		}
+
+		answer, err := t.Ask(ctx, question)
 		switch {
 		case err != nil:
 			return false, err
@@ -23,8 +36,15 @@ func (t *Target) AskName(ctx context.Context) (bool, error) {
 			return true, nil
 		case answer == "", strings.EqualFold(answer, "n"), strings.EqualFold(answer, "no"):
 			return false, nil
+		case show != nil && strings.EqualFold(answer, showWord):
+			if err := show(); err != nil {
+				return false, err
+			}
+			show = nil
+		default:
+			mistakes++
+			t.PrintNote("%q is not the name of the cluster.", answer)
 		}
-		t.PrintNote("%q is not the name of the cluster.", answer)
 	}
 	return false, nil
 }
