@@ -142,7 +142,9 @@ func (d Draft) clusterText(stores []string) string {
 		line("    capture: 5s # serve also saves new writes to the store, this often")
 	}
 	if !d.isForRepair {
-		line("    retention: {within: 1d, hourly: 48, daily: 14, weekly: 8} # which backups are kept")
+		line("    retention: {within: 1d, hourly: 48, daily: 14, weekly: 8}")
+		line("      # keeps all backups of the last day, plus one per hour for 48 hours,")
+		line("      # one per day for 14 days, and one per week for 8 weeks")
 	}
 	if name := d.Distribution(); name != "" {
 		line("    distribution: %s # it restores etcd itself: requorum restore names the steps", name)

@@ -209,7 +209,12 @@ func (c *cluster) describeAnswers() Cause {
 	if c.Unasked > 0 {
 		found = append(found, fmt.Sprintf("%d of %d voting members are not among the endpoints", c.Unasked, c.size))
 	}
-	cause := Cause{Kind: Unknown, What: "quorum lost: " + strings.Join(found, "; "), Otherwise: c.readDisks()}
+	what := strings.Join(found, "; ")
+	if c.size != 1 { // no one thinks of a quorum with a single member
+		what = "quorum lost: " + what
+	}
+
+	cause := Cause{Kind: Unknown, What: what, Otherwise: c.readDisks()}
 	switch {
 	case c.Hosts.Access == NoMembers && c.Hosts.Distribution == "":
 		cause.Otherwise = slices.Concat(c.offerStartByHand(), c.offerWithoutHosts(), cause.Otherwise)

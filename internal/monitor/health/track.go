@@ -244,8 +244,11 @@ func (k *Tracker) past() []Finding {
 			"look for slow disks, a slow network or starved machines in the members' logs"))
 	}
 	if k.rebuiltWhat != "" {
-		out = append(out, NewFinding(problem.Warning, Rebuilt,
-			k.rebuiltWhat+": etcd was restored or rebuilt, or a different cluster answers", "").
+		what := k.rebuiltWhat + ": etcd was restored or rebuilt, or a different cluster answers"
+		if k.isNewID {
+			what += ". After restore --data-dir, this warning ends by itself within a minute of step 3"
+		}
+		out = append(out, NewFinding(problem.Warning, Rebuilt, what, "").
 			Offering(advice.Run("repair", k.name).OnlyIf("no one has restored it").Noting("compares it with the backups")))
 	}
 	return out

@@ -98,7 +98,7 @@ func (w *Writer) describeSource(p restore.Plan) string {
 	if p.Prepared != nil {
 		keys := Keys(p.Prepared.Keys)
 		if s.Captured > 0 && !s.Past {
-			keys = keys + " in all"
+			keys = "etcd will have " + keys
 		}
 		facts = append(facts, keys)
 	}

@@ -121,8 +121,12 @@ func (c Choice) block(width int) string {
 
 // rows returns a line for each fact that a person must know before the command.
 func (c Choice) rows() string {
-	return row("if:", c.If) + row("first:", c.First) + row("keeps:", c.Keeps) + row("loses:", c.Loses) +
+	rows := row("if:", c.If) + row("first:", c.First) + row("keeps:", c.Keeps) + row("loses:", c.Loses) +
 		row("note:", prefixed("this command ", c.Note))
+	if c.First != "" { // else the command seems to be that first step
+		rows += "  then run:\n"
+	}
+	return rows
 }
 
 func row(label, text string) string {

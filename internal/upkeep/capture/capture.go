@@ -151,7 +151,7 @@ func (c *capture) runSessions(ctx context.Context) {
 		c.mu.Lock()
 		isNews := c.watchErr == nil || errors.Is(c.watchErr, errNotBegun) || errors.Is(err, errBroken)
 		if ctx.Err() == nil && isNews {
-			c.Log.Warn("the capture of changes is interrupted", "error", err, sayInterrupted(err))
+			c.logInterruption(err)
 		}
 		if c.watchErr = err; errors.Is(err, errBroken) {
 			c.stream, c.unanswered = nil, nil
@@ -163,11 +163,18 @@ func (c *capture) runSessions(ctx context.Context) {
 	}
 }
 
+// logInterruption logs why a session has ended. A new cluster id is no fault of the capture, and the service reports it
+// unless a restore explains it.
+func (c *capture) logInterruption(err error) {
+	if errors.Is(err, errNewID) {
+		c.Log.Info("etcd has a new cluster ID, which is normal after a restore")
+		return
+	}
+	c.Log.Warn("the capture of changes is interrupted", "error", err, sayInterrupted(err))
+}
+
 // sayInterrupted returns the words for a session that has ended with err.
 func sayInterrupted(err error) slog.Attr {
-	if errors.Is(err, errNewID) {
-		return onscreen.Say("etcd has a new cluster ID, which is normal after a restore")
-	}
 	if e, ok := errors.AsType[*cluster.Error](err); ok {
 		return onscreen.Say("cannot save changes from etcd at %s: %s", e.Endpoint, e.What)
 	}
@@ -178,7 +185,7 @@ func sayInterrupted(err error) slog.Attr {
 var errBroken = errors.New("capture restarts by itself, with a new backup")
 
 // errNewID means that another cluster answers than before, as after a restore. The id follows it.
-var errNewID = errors.New("as is normal after a restore, the cluster has the new id")
+var errNewID = errors.New("the cluster has the new id")
 
 // runSession returns why the session has ended.
 func (c *capture) runSession(ctx context.Context, attempt int) (err error) {

@@ -130,7 +130,7 @@ func (s *session) findStart(ctx context.Context) (err error) {
 	}
 	switch {
 	case s.own.ClusterID != id:
-		return fmt.Errorf("%w %s; %w", errNewID, id, errBroken)
+		return fmt.Errorf("%w %s, as after a restore: %w", errNewID, id, errBroken)
 	case s.backlog < s.last:
 		return fmt.Errorf("%w: it is at %d, after %d", errWentBack, s.backlog, s.last)
 	case s.backlog-s.last > maxBehind:

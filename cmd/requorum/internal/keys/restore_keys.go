@@ -39,11 +39,13 @@ func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
 		Use:        "restore-keys CLUSTER [KEY]",
 		SuggestFor: []string{"undelete"},
 		Short:      "Put deleted or overwritten keys back into the running cluster",
-		Long: `Puts keys back into the running cluster, after you confirm. A single KEY gets the value that it had
-before it was deleted or overwritten.
+		Long: `Puts keys back into the running cluster.
 
-To put back many keys, give --prefix, and --at with a time before the mistake. That puts back the deleted keys. Add
---overwrite to put back overwritten keys, too.
+To put back one key, just name it. After you confirm, it gets the value that it had before it was deleted or
+overwritten.
+
+For many keys, or in a script, give --at with a time before the mistake. The deleted keys then get their values of that
+time. With --overwrite, the overwritten keys do, too.
 
 It always skips keys with a lease, and Patroni's keys (except "config"). If a key changes during the run, or its old
 value is unknown, it skips that key and exits with 3.
@@ -84,16 +86,14 @@ the writes. After an interruption, repeat the same command.`,
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
 	wiring.AddAt(cmd, &f.At)
 	flags.Lookup("at").Usage = "take the values from this `POINT`: a revision, a moment such as \"2h ago\", or a " +
-		"backup ID. With --prefix or --overwrite, the default is the newest backup"
-	flags.BoolVar(&f.Overwrite, "overwrite", false, 
-		"with --prefix, --at or --yes: also put back keys that were overwritten")
+		"backup ID"
+	flags.BoolVar(&f.Overwrite, "overwrite", false, "for many keys or in a script: also put back overwritten keys")
 	flags.BoolVar(&f.Exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")
 	flags.StringVar(&f.undo, "undo", "", "undo the restore-keys run that printed this `ID`")
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept keys from a backup of another cluster")
 	flags.BoolVar(&f.IgnoreQuota, "ignore-quota", false, "write the keys even if they could fill etcd's quota")
 	cli.AddPlan(cmd, &f.dryRun, "only show what would be written")
-	flags.BoolVarP(&f.Yes, "yes", "y", false,
-		"for scripts: do not ask. To replace a key that exists, a script must also give --overwrite")
+	flags.BoolVarP(&f.Yes, "yes", "y", false, "for a script: do not ask")
 	f.from.AddCluster(cmd)
 	return cmd
 }

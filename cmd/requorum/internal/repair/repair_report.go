@@ -151,7 +151,7 @@ func (r *repairRun) finish(result repair.Result, failed error) error {
 		r.showLeft(report)
 		r.remindOfChart()
 		outcome, code := r.judge(result, report)
-		if r.say("%s %s.", r.Cluster.Name, outcome); code != cli.ExitOK {
+		if r.say("%s %s.", cli.ClusterLabel(r.App, r.Cluster.Name), outcome); code != cli.ExitOK {
 			failed = cli.CodeError{Code: code}
 		}
 		if report.OK {
