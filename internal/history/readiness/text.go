@@ -66,7 +66,7 @@ func (p Part) explainProof() string {
 	case p.State != Proven, p.Subject == Clients:
 		return ""
 	case p.Subject == Data:
-		return ": the newest backup can be opened (no full verification)"
+		return ": the newest backup can be opened"
 	default:
 		return ": they answer, and are set up for a restore"
 	}

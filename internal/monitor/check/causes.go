@@ -127,7 +127,7 @@ func rank(p health.Finding) int {
 func (c *Result) UnseenHosts() (unseen []string) {
 	switch hosts := c.Facts.Hosts; hosts.Access {
 	case diagnosis.NoMembers:
-		return []string{"the hosts, because no members are configured"}
+		return []string{"the hosts, because no configuration names them"}
 	case diagnosis.HostsFail:
 		return []string{"the hosts: " + hosts.Why}
 	case diagnosis.HostsAsked:

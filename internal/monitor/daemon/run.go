@@ -97,7 +97,7 @@ func (u *unit) notePlanned(kind Kind, at time.Time) {
 	u.update(func(s *State) { s.Next[kind] = at })
 
 	if wait := at.Sub(u.s.o.Now()); kind == Snapshot && wait >= time.Minute {
-		u.s.o.Log.Info("the next backup is planned", "cluster", u.name, "due", at,
+		u.s.o.Log.Info("the next backup is planned", "cluster", u.name, "at", at.UTC().Truncate(time.Second),
 			onscreen.Say("the next scheduled backup is in %s", catalog.Age(wait)))
 	}
 }

@@ -41,7 +41,8 @@ func (w *Writer) describeLoss(p restore.Plan) {
 func (w *Writer) describeLaterWrites(s restore.Source) {
 	switch {
 	case s.Captured > 0:
-		w.line("  If there were writes after revision %d (%s), they are lost.", s.Revision, Moment(s.Time, w.Now))
+		w.line("  The last saved write is revision %d, of %s. If there were later writes, they are lost.", s.Revision,
+			Moment(s.Time, w.Now))
 	case s.Kind == "store" && !s.Past && !s.Time.IsZero():
 		w.line("  If there were writes after %s, they are lost.", Moment(s.Time, w.Now))
 	default:

@@ -46,7 +46,7 @@ func TestLayouts(t *testing.T) {
 		o.List("try"): "try: requorum check 'a b'\n  or: only if m·2 is off: wait, then this loses x:\n" +
 			"    requorum restore c --at 7\n",
 		o.Table(): "To continue:\n  requorum check 'a b'\nor:\n  if:     m·2 is off\n  first:  wait\n  loses:  x\n" +
-			"  requorum restore c --at 7\n",
+			"  then run:\n  requorum restore c --at 7\n",
 	} {
 		if got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)

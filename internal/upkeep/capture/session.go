@@ -181,7 +181,7 @@ func (s *session) accept() {
 	if s.isNew {
 		s.note.begin(s.own, s.secret, s.last, s.tag)
 	}
-	s.Log.Info("changes are captured", "saved_every", s.Interval, "member", s.member.Label(), "after", s.last,
+	s.Log.Info("changes are captured", "from_now_on_every", s.Interval, "member", s.member.Label(), "after", s.last,
 		"stream", s.own.Name, onscreen.Say("saving every change between backups"))
 	s.noteWatching(s.own)
 	s.Tried()

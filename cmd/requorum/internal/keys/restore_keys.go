@@ -87,7 +87,8 @@ the writes. After an interruption, repeat the same command.`,
 	wiring.AddAt(cmd, &f.At)
 	flags.Lookup("at").Usage = "take the values from this `POINT`: a revision, a moment such as \"2h ago\", or a " +
 		"backup ID"
-	flags.BoolVar(&f.Overwrite, "overwrite", false, "for many keys or in a script: also put back overwritten keys")
+	flags.BoolVar(&f.Overwrite, "overwrite", false,
+		"also put back overwritten keys (not needed for one KEY that you confirm at the prompt)")
 	flags.BoolVar(&f.Exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")
 	flags.StringVar(&f.undo, "undo", "", "undo the restore-keys run that printed this `ID`")
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept keys from a backup of another cluster")
@@ -301,7 +302,7 @@ func (r *keysRun) confirmWrites(ctx context.Context, d writeDecision) error {
 		if step, isOnlyWrite := r.onlyOverwrite(d); isOnlyWrite {
 			show = func() error { return showValues(t.Err, step) }
 		}
-		confirmed, err := t.AskNameOrShow(ctx, "both values", show)
+		confirmed, err := wiring.AskNameOrShow(ctx, t, "both values", show)
 		if err != nil || !confirmed {
 			return errors.Join(err, errors.New("not confirmed: nothing was written"))
 		}

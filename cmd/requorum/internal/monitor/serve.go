@@ -46,9 +46,9 @@ if it is invalid, you get an alert, and the old settings stay.
 
 Without a configuration, give --store; --schedule sets the times. Old backups are then deleted only if you give --keep.
 
-The deb and rpm packages have a systemd unit for it. Without them, start it with a unit of your own, or with this line
-in your crontab:
-  @reboot /path/to/requorum -c /path/to/requorum.yaml serve 2>>serve.log
+The deb and rpm packages have a systemd unit for it. Without them, start it with a unit of your own, or with a line
+like this in your crontab:
+  @reboot cd DIR && /usr/local/bin/requorum serve [flags] 2>>serve.log
 
 SIGTERM or Ctrl-C stops it, with exit code 0. It waits up to a minute for running work (setting: serve.grace).`,
 		Example: "  requorum serve --store /backups --keep within=1d,hourly=48,daily=14",

@@ -186,7 +186,7 @@ func finishInit(ctx context.Context, env *wiring.Env, d setup.Draft, f initFlags
 	if d.IdentityFile == keyName {
 		result.KeyFile = keyPath(env.App)
 		env.PrintNote("IMPORTANT: Copy %s to a safe place, away from this machine and the backups: without it, the "+
-			"backups cannot be decrypted. It is the only key that a restore needs.", result.KeyFile)
+			"backups cannot be decrypted.", result.KeyFile)
 	}
 	if warning := d.Warning(); warning != "" {
 		env.PrintNote("warning: %s", warning)

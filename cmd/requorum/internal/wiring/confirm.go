@@ -14,12 +14,12 @@ import (
 // AskName asks a person to type the name of the cluster, and reports whether the answer was right. It asks again after
 // a typing mistake, but not after an empty line or a no.
 func (t *Target) AskName(ctx context.Context) (bool, error) {
-	return t.AskNameOrShow(ctx, "", nil)
+	return AskNameOrShow(ctx, t, "", nil)
 }
 
 // AskNameOrShow is [Target.AskName] with a further answer, which calls show and asks again. what names the things that
 // show prints. If show is nil, there is no such answer.
-func (t *Target) AskNameOrShow(ctx context.Context, what string, show func() error) (bool, error) {
+func AskNameOrShow(ctx context.Context, t *Target, what string, show func() error) (bool, error) {
 	const showWord = "show"
 	for mistakes := 0; mistakes < 3; {
 		question := fmt.Sprintf("Type the cluster's name, %q, to continue: ", t.Cluster.Name)
