@@ -275,7 +275,6 @@ func (f Facts) readDisks() []advice.Choice {
 				d.Steps(f.Cluster).OnlyIf("most servers have lost their data, or stay off")}
 		}
 		add := decide.OfferInit(f.Cluster)
-		add.If += ", and you have several members, Patroni, or an etcd that fails to start"
 		add.Then = new(f.run("repair").Inheriting(advice.NoFlags))
 		return []advice.Choice{add}
 	case HostsFail:

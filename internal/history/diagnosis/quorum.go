@@ -217,7 +217,11 @@ func (c *cluster) describeAnswers() Cause {
 	cause := Cause{Kind: Unknown, What: what, Otherwise: c.readDisks()}
 	switch {
 	case c.Hosts.Access == NoMembers && c.Hosts.Distribution == "":
-		cause.Otherwise = slices.Concat(c.offerStartByHand(), c.offerWithoutHosts(), cause.Otherwise)
+		start := c.offerStartByHand()
+		if start != nil { // that member has its data, too
+			cause.Otherwise[0].If += ", but the first choice does not apply"
+		}
+		cause.Otherwise = slices.Concat(start, c.offerWithoutHosts(), cause.Otherwise)
 	case c.Hosts.Access == HostsFail:
 		cause.Otherwise = append(cause.Otherwise, c.offerWithoutHosts()...)
 	}

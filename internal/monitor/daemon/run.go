@@ -97,7 +97,7 @@ func (u *unit) notePlanned(kind Kind, at time.Time) {
 	u.update(func(s *State) { s.Next[kind] = at })
 
 	if wait := at.Sub(u.s.o.Now()); kind == Snapshot && wait >= time.Minute {
-		u.s.o.Log.Info("the next backup is planned", "cluster", u.name, "at", at.UTC().Truncate(time.Second),
+		u.s.o.Log.Info("the next backup is planned", "cluster", u.name, "in", wait.Round(time.Second),
 			onscreen.Say("the next scheduled backup is in %s", catalog.Age(wait)))
 	}
 }
@@ -160,7 +160,7 @@ func (s *Service) execute(ctx context.Context, c Cluster, run Run, work Work) Re
 	}
 	log := s.o.Log.With("cluster", run.Cluster, "kind", string(run.Kind), "run", id)
 	log.Info("run starts", "due", run.Due.UTC(), "late", run.Started.Sub(run.Due).Round(time.Millisecond),
-		"attempt", run.Attempt, sayStart(run))
+		"attempt", run.Attempt, "scheduled", !run.isExtra, sayStart(run))
 	s.events().RunStarted(run)
 	report, err := work(ctx, log, id)
 	r := Result{Ended: s.o.Now(), Outcome: OK, Err: err, RunID: id, Backup: report.Backup, Time: report.Time,

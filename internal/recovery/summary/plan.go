@@ -88,7 +88,7 @@ func (w *Writer) describeSource(p restore.Plan) string {
 	case s.Past:
 		what = fmt.Sprintf("revision %d in %s", s.Revision, what)
 	case s.Captured > 0:
-		what, facts = what+" and the saved writes, the last of "+Moment(s.Time, w.Now), []string{Ago(s.Time, w.Now)}
+		what, facts = what+" and the writes saved up to "+Moment(s.Time, w.Now), []string{Ago(s.Time, w.Now)}
 		if p.Request.At != "" {
 			facts = append(facts, fmt.Sprint("revision ", s.Revision))
 		}
@@ -98,7 +98,7 @@ func (w *Writer) describeSource(p restore.Plan) string {
 	if p.Prepared != nil {
 		keys := Keys(p.Prepared.Keys)
 		if s.Captured > 0 && !s.Past {
-			keys = "result: " + keys
+			keys = keys + " in all"
 		}
 		facts = append(facts, keys)
 	}

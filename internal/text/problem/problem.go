@@ -5,8 +5,8 @@ import "github.com/requorum/requorum/internal/text/advice"
 
 // UnrecordedRestore is the alert of the first backup after a restore that no store knows. The records of suspicious
 // backups contain this text, and serve recognizes the alert by it.
-const UnrecordedRestore = "etcd seems restored, but no restore is recorded yet. That is expected between steps 2 and " +
-	"3 of restore --data-dir: step 3 records it. If you did not restore etcd, find out who did"
+const UnrecordedRestore = "etcd seems restored, but no restore is recorded yet. That is expected until you have run " +
+	"restore --decision. If you did not restore etcd, find out who did"
 
 // A Problem is something that a person should know.
 type Problem struct {

@@ -181,8 +181,9 @@ func (s *session) accept() {
 	if s.isNew {
 		s.note.begin(s.own, s.secret, s.last, s.tag)
 	}
-	s.Log.Info("changes are captured", "from_now_on_every", s.Interval, "member", s.member.Label(), "after", s.last,
-		"stream", s.own.Name, onscreen.Say("saving every change between backups"))
+	s.Log.Info("changes are captured", "meaning", "new writes are saved every "+s.Interval.String(),
+		"member", s.member.Label(), "after", s.last, "stream", s.own.Name,
+		onscreen.Say("saving every change between backups"))
 	s.noteWatching(s.own)
 	s.Tried()
 }

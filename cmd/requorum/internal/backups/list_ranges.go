@@ -125,37 +125,19 @@ func noteRanges(ctx context.Context, a *cli.App, repo *repository.Repository, sn
 	shown := exact[max(0, len(exact)-summaryRanges):]
 
 	a.PrintNote("with restore --at, you can also go back to:")
-	for _, r := range shown[:len(shown)-1] {
+	for _, r := range shown {
 		a.PrintNote("  %s", describeRange(a, r))
 	}
-	a.PrintNote("  %s", describeNewestRange(a, shown[len(shown)-1], snaps))
 	if len(shown) < len(ranges) {
 		a.PrintNote("--ranges shows the earlier revisions, and the gaps")
 	}
 }
 
-// describeNewestRange is describeRange for the range that still grows. A screen names its end, because that time stands
-// still while no one writes, and people would take that for a stalled capture.
-func describeNewestRange(a *cli.App, r catalog.Range, snaps []catalog.Snapshot) string {
-	if !a.IsBriefScreen() || !hasDuration(r) {
-		return describeRange(a, r)
-	}
-
-	now := cli.Now()
-	text := "any time from " + summary.Moment(r.From, now) + " to the last saved write"
-	if slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.Line == r.Line && s.Revision == r.Last }) {
-		return text + ", which is in the newest backup"
-	}
-	return text + ", at " + summary.Moment(r.Until, now)
-}
-
-func hasDuration(r catalog.Range) bool { return !r.From.IsZero() && r.From.Before(r.Until) }
-
 // describeRange returns the revisions of a range, and its times if it has a duration. A screen then gets only the
 // times, because the revisions can reach further back.
 func describeRange(a *cli.App, r catalog.Range) string {
 	revisions := fmt.Sprintf("any revision from %d to %d", r.First, r.Last)
-	if !hasDuration(r) {
+	if r.From.IsZero() || !r.From.Before(r.Until) {
 		return revisions
 	}
 

@@ -42,7 +42,7 @@ func (f *hostlessFlags) add(cmd *cobra.Command) {
 		"with --data-dir: all members, as `NAME=URL,…` (default from the backup)")
 	flags.String("initial-cluster-token", "", "ignored; every restore gets a random `TOKEN`")
 	flags.StringVar(&f.decision, "decision", "",
-		"only for the commands that step 1 prints, which fill in the `FILE`")
+		"continue the restore that wrote this `FILE`; step 1 prints the whole command")
 
 	f.source.AddCluster(cmd)
 	f.source.NeedsNoEtcd, f.source.Restores = true, true
