@@ -108,7 +108,7 @@ func TestBackupBeforeARestoreIsRecorded(t *testing.T) {
 
 	store := filepath.Join(u.options.Dir, u.store)
 	listed := s.run("list", "--store", store).Exits(t, command.ExitOK, "2 lines of history", "raises the revision")
-	if old := strings.Count(listed.Stdout, "before restore"); old != 1 {
+	if old := strings.Count(listed.Stdout, "old history"); old != 1 {
 		t.Errorf("%d backups are called old, want only the first:\n%s", old, listed)
 	}
 

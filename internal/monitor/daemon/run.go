@@ -160,7 +160,7 @@ func (s *Service) execute(ctx context.Context, c Cluster, run Run, work Work) Re
 	}
 	log := s.o.Log.With("cluster", run.Cluster, "kind", string(run.Kind), "run", id)
 	log.Info("run starts", "due", run.Due.UTC(), "late", run.Started.Sub(run.Due).Round(time.Millisecond),
-		"attempt", run.Attempt, "scheduled", !run.isExtra, sayStart(run))
+		"attempt", run.Attempt, markExtra(run), sayStart(run))
 	s.events().RunStarted(run)
 	report, err := work(ctx, log, id)
 	r := Result{Ended: s.o.Now(), Outcome: OK, Err: err, RunID: id, Backup: report.Backup, Time: report.Time,

@@ -35,6 +35,14 @@ func sayStart(run Run) slog.Attr {
 	}
 }
 
+// markExtra returns the attribute of a backup outside the schedule, or one that logs leave out.
+func markExtra(run Run) slog.Attr {
+	if !run.isExtra {
+		return slog.Attr{}
+	}
+	return slog.String("meaning", "an extra backup, besides the scheduled ones")
+}
+
 func sayEnd(kind Kind, r Result, took time.Duration) slog.Attr {
 	switch noun := runNouns[kind]; {
 	case r.Outcome == Skipped && r.Reason == Held: // the alert names the restore

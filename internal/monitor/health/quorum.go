@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // symptom returns what a member shows that does not serve, or that could not be asked whether it does.
@@ -18,7 +19,7 @@ func (m Member) symptom() Finding {
 	p := Failure(problem.Warning, MemberDown, "member "+m.Name, m.err)
 	p.Subject = m.Endpoint
 	if e, ok := errors.AsType[*cluster.Error](m.err); ok && m.Name == e.Endpoint { // its name is unknown
-		p.What = "member " + m.Name + ": " + e.What
+		p.What = safetext.Member(m.Name) + ": " + e.What
 	}
 	if errors.Is(m.err, cluster.ErrUnreachable) && m.Proves != cluster.AnswerNoLeader {
 		p.What = "cannot connect to " + m.Name + ": " + diagnosis.FailureOf(m.err).What
@@ -28,11 +29,11 @@ func (m Member) symptom() Finding {
 	}
 	switch {
 	case m.Proves == cluster.AnswerNoLeader:
-		p.What, p.Advice = fmt.Sprintf("member %s at %s runs without a leader", m.Name, m.Endpoint), ""
+		p.What, p.Advice = safetext.Member(m.Name)+" at "+m.Endpoint+" runs without a leader", ""
 	case m.Proves == cluster.AnswerNothingListens && m.Name == m.Endpoint:
 		p.What, p.Advice = "etcd on "+m.Name+" is stopped: nothing listens there", ""
 	case m.Proves == cluster.AnswerNothingListens:
-		p.What, p.Advice = fmt.Sprintf("member %s is stopped: nothing listens at %s", m.Name, m.Endpoint), ""
+		p.What, p.Advice = safetext.Member(m.Name)+" is stopped: nothing listens at "+m.Endpoint, ""
 	case m.Proves == cluster.AnswerQuorum:
 		p.Severity, p.Name = problem.Unknown, Access
 	case m.hidden():

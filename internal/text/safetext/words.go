@@ -62,6 +62,14 @@ func Cluster(name string) string {
 	return name
 }
 
+// Member returns "member NAME" for a sentence. etcd's own name for a member reads as another word.
+func Member(name string) string {
+	if name == "default" {
+		return `member "default"`
+	}
+	return "member " + name
+}
+
 // Unproven describes a check that has not passed. The name of a check states what should be true, so the name alone
 // would read as a fact.
 func Unproven(name, detail string) string {

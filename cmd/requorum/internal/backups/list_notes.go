@@ -20,7 +20,7 @@ func explainNotes(a *cli.App, rows []listed) {
 
 	old := findOldLines(rows)
 	if slices.ContainsFunc(rows, func(r listed) bool { return old[r.Line] }) {
-		a.PrintNote(`"before restore": older than the last restore or rebuild, and still restorable`)
+		a.PrintNote(`"old history": from before the last restore or rebuild, and still restorable`)
 		if slices.ContainsFunc(rows, func(r listed) bool { return r.Current && r.Revision >= catalog.RestoreRaise }) {
 			a.PrintNote("the revisions jump, because a restore raises the revision by about a billion")
 		}

@@ -116,7 +116,7 @@ func backupNotes(r listed, all []listed, oldLines map[string]bool) string {
 		notes = append(notes, "import")
 	case oldLines[r.Line]:
 		if r.DeleteAt == nil { // both notes would not fit
-			notes = append(notes, "before restore")
+			notes = append(notes, "old history")
 		}
 	case !r.Current && differ(func(other listed) bool { return other.Cluster != r.Cluster || other.Line == r.Line }):
 		notes = append(notes, "other history")

@@ -109,8 +109,8 @@ func logPlan(ctx context.Context, t *wiring.Target, from wiring.SourceFlags) {
 	if isEncrypted {
 		encryption = "encrypted"
 	}
-	log.Info("will back up, and save new writes in between", "endpoints", endpoints, "stores", stores, "schedule", schedule,
-		"save_writes_every", cl.Capture.String(), "encrypted", isEncrypted,
+	log.Info("will back up, and save new writes in between", "endpoints", endpoints, "stores", stores,
+		"schedule", schedule, "save_writes_every", cl.Capture.String(), "encrypted", isEncrypted,
 		onscreen.Say("will back up %s to %s (%s, %s)", endpoints, stores, schedule, encryption))
 
 	if r := cl.Retention; r != nil {

@@ -42,7 +42,7 @@ func (e ending) nextSteps(a *cli.App) []nextStep {
 	case e.flags.cron:
 		return append(steps, nextStep{"crontab -e", "add these lines:"})
 	case !e.Service:
-		return append(steps, nextStep{program + "serve", "while it runs, it backs up hourly and saves new writes"})
+		return append(steps, nextStep{program + "serve", "backs up hourly; its --help shows how to start it at boot"})
 	case e.Restore && !e.hasTriedTimer:
 		return append(steps, nextStep{program + "init " + e.Cluster + " --daily-check",
 			"check daily whether a restore would work"})
