@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -258,4 +259,34 @@ func TestCapturedAfterADiskReturns(t *testing.T) {
 	until(t, "the latest state has the key", func() bool {
 		return strings.Contains(s.run("get", "dcs", "/app/new").Stdout, "precious")
 	})
+}
+
+// After an idle time, the last write is long ago. What can be lost ends when serve has last seen the cluster.
+func TestIdleClusterIsSavedUntilItWasSeen(t *testing.T) {
+	t.Parallel()
+	s, _, serve := newCapturedSite(t, 1)
+	s.objectWith(s.put(11, 11))
+	idle := time.Now().Add(2 * time.Second)
+
+	isLater := func(text, before string) bool {
+		found := regexp.MustCompile(before + `\s+(?:\d{4}-\d\d-\d\d\s+)?(\d\d:\d\d:\d\d)`).FindStringSubmatch(text)
+		for at := idle; found != nil && at.Before(time.Now().Add(time.Second)); at = at.Add(time.Second) {
+			if at.Format(time.TimeOnly) == found[1] {
+				return true
+			}
+		}
+		return false
+	}
+	shown := func(arguments string) string { return s.startOnTerminal(arguments).Wait(t).Stdout }
+	until(t, "a range that ends after the last write", func() bool {
+		return isLater(shown("list dcs"), `any time from .* to`)
+	})
+
+	serve.Kill(t)
+	s.lose()
+	for arguments, before := range map[string]string{"check dcs": `saved\s+until`, "restore dcs --plan": "writes after"} {
+		if text := shown(arguments); !isLater(text, before) {
+			t.Errorf("%s shows a time before %s:\n%s", arguments, idle, text)
+		}
+	}
 }

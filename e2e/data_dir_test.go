@@ -82,6 +82,9 @@ func TestDataDirOfOneMember(t *testing.T) {
 				t.Errorf("revision %d is not raised", got)
 			}
 
+			const file = "data/member/requorum.restore"
+			u.run("restore", "--decision", file).Exits(t, command.ExitUsage, "give the file to --finish")
+			u.run("restore", "--finish", file, "--data-dir", "other").Exits(t, command.ExitUsage, "takes no --data-dir")
 			u.follow(restored, "restore")
 			if next := u.run("backup", "prod").Exits(t, command.ExitOK); strings.Contains(next.Stderr, "warning") {
 				t.Errorf("the restore is not recorded: %s", next)
@@ -251,7 +254,7 @@ cp one/member/requorum.restore .; user= last
 grep -q "^restore r[a-z0-9]*: ok$" out; test -z "$(grep "not recorded" out)"; quiet --store plain $spool; lose
 
 requorum restore --from file:db --target-version 3.7.0 $spool --data-dir one >out
-up one 2379; requorum restore --decision one/member/requorum.restore $spool`).Exits(t, command.ExitOK)
+up one 2379; requorum restore --finish one/member/requorum.restore $spool`).Exits(t, command.ExitOK)
 }
 
 // A login is needed only for the proof, which finds the member without --endpoints.

@@ -378,7 +378,7 @@ func (x reporter) describeWatches() []string {
 
 	notes := []string{"all watches were cancelled; restart any client that cannot resume its watches"}
 	if x.Commands.Hook == nil && !x.plan.Hostless { // which can lack a configuration
-		notes[0] += " (to automate that, add " + application.HookName + " to the configuration)"
+		notes[0] += " (to automate the restart, configure " + application.HookName + ")"
 	}
 	if p := x.plan.Prepared; p != nil && p.Revision >= x.plan.Source.Revision+catalog.RestoreRaise {
 		notes = append(notes, "the revision was raised by about a billion, so that clients never see it go backwards")

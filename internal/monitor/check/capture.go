@@ -73,6 +73,7 @@ func (t Target) cover(ctx context.Context, repo *repository.Repository, at head)
 		c.newest, _ = health.Stored{Snapshots: c.backups}.Newest()
 		c.listed = repo.Changes().List(ctx, lines, c.newest.Revision)
 		if c.Moment = c.listed.Reach(c.newest); at.line == "" || at.line != c.newest.Line {
+			c.Time = repo.Changes().Queue.SeenUntil(c.Moment)
 			return c
 		}
 		m, err := repo.Manifest(ctx, c.newest) // a role that can only write does not see the users

@@ -99,7 +99,7 @@ func (u *unit) hasOtherBackup(c Cluster, began time.Time) bool {
 }
 
 func (u *unit) backupNow(ctx context.Context) bool {
-	ended, err := u.s.demand(u.name)
+	ended, err := u.s.demand(u.name, forCapture)
 	if err == nil {
 		select {
 		case <-ctx.Done():

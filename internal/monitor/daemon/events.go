@@ -71,7 +71,7 @@ type Run struct {
 	Attempt int       // 1 for the first; further ones follow a failure within one deadline
 	Started time.Time
 
-	isExtra bool // a backup outside the schedule
+	extra extraReason // empty for a scheduled run
 }
 
 // A Result is how a Run ended.

@@ -234,12 +234,12 @@ var (
 // Demand begins a backup on this replica, even if another one leads, and returns immediately. The result is in the
 // events, records and alerts.
 func (s *Service) Demand(cluster string) error {
-	_, err := s.demand(cluster)
+	_, err := s.demand(cluster, onRequest)
 	return err
 }
 
 // demand is Demand, and returns a channel that is closed when the backup has ended.
-func (s *Service) demand(cluster string) (<-chan struct{}, error) {
+func (s *Service) demand(cluster string, why extraReason) (<-chan struct{}, error) {
 	u, err := s.unit(cluster)
 	if err != nil {
 		return nil, err
@@ -276,7 +276,7 @@ func (s *Service) demand(cluster string) (<-chan struct{}, error) {
 			return
 		}
 		defer leave()
-		run := Run{Cluster: cluster, Kind: Snapshot, Due: due, Attempt: 1, Started: s.o.Now(), isExtra: true}
+		run := Run{Cluster: cluster, Kind: Snapshot, Due: due, Attempt: 1, Started: s.o.Now(), extra: why}
 		u.ended(run, s.execute(ctx, c, run, job.Work), 0)
 	})
 	return ended, nil

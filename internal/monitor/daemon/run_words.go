@@ -24,8 +24,8 @@ func (k Kind) isHousekeeping() bool { return k == Expire || k == Copy }
 
 func sayStart(run Run) slog.Attr {
 	switch kind := run.Kind; {
-	case run.isExtra:
-		return onscreen.Say("starting an extra backup, outside the schedule")
+	case run.extra != "":
+		return onscreen.Say("starting an extra backup, because %s", run.extra)
 	case kind.isHousekeeping():
 		return onscreen.Hide()
 	case kind == Drill:
@@ -35,12 +35,12 @@ func sayStart(run Run) slog.Attr {
 	}
 }
 
-// markExtra returns the attribute of a backup outside the schedule, or one that logs leave out.
+// markExtra returns the reason for a backup outside the schedule, or an attribute that logs leave out.
 func markExtra(run Run) slog.Attr {
-	if !run.isExtra {
+	if run.extra == "" {
 		return slog.Attr{}
 	}
-	return slog.String("meaning", "an extra backup, besides the scheduled ones")
+	return slog.String("why", string(run.extra))
 }
 
 func sayEnd(kind Kind, r Result, took time.Duration) slog.Attr {
@@ -61,3 +61,12 @@ func sayEnd(kind Kind, r Result, took time.Duration) slog.Attr {
 		return onscreen.Say("%s is done (%s)", noun, took)
 	}
 }
+
+// An extraReason is why a backup is taken outside the schedule.
+type extraReason string
+
+const (
+	onRequest  extraReason = "it was requested"
+	forCapture extraReason = "saving new writes needs a fresh backup to start from"
+	forMembers extraReason = "the newest backup does not have the present members"
+)

@@ -47,7 +47,7 @@ func (u *unit) watch(ctx context.Context, stop <-chan struct{}, c Cluster, term 
 			u.duringTerm(term, func() { u.accept(o) })
 			revisions.add(o.Seen)
 			if takesBackups := !c.Jobs[Snapshot].Schedule.IsZero() || c.Capture != nil; o.NeedsBackup && takesBackups {
-				_ = u.s.Demand(c.Name) // the watcher asks again if another backup is in the way
+				_, _ = u.s.demand(c.Name, forMembers) // the watcher asks again if another backup is in the way
 			}
 		}
 		if awaited != nil {

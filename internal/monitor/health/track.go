@@ -246,7 +246,7 @@ func (k *Tracker) past() []Finding {
 	if k.rebuiltWhat != "" {
 		what := k.rebuiltWhat + ": etcd was restored or rebuilt, or a different cluster answers"
 		if k.isNewID {
-			what += ". If you have restored it, this warning ends a minute after restore --decision"
+			what += ". If you have restored it, this warning ends a minute after restore --finish"
 		}
 		out = append(out, NewFinding(problem.Warning, Rebuilt, what, "").
 			Offering(advice.Run("repair", k.name).OnlyIf("no one has restored it").Noting("compares it with the backups")))

@@ -1,9 +1,12 @@
 package summary
 
 import (
+	"time"
+
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // describeLoss writes which writes a plan loses, and what speaks against its source.
@@ -39,15 +42,20 @@ func (w *Writer) describeLoss(p restore.Plan) {
 
 // describeLaterWrites writes where a source ends, with the time if that is exact.
 func (w *Writer) describeLaterWrites(s restore.Source) {
-	switch {
-	case s.Captured > 0:
-		w.line("  The last saved write is revision %d, of %s. If there were later writes, they are lost.", s.Revision,
-			Moment(s.Time, w.Now))
-	case s.Kind == "store" && !s.Past && !s.Time.IsZero():
-		w.line("  If there were writes after %s, they are lost.", Moment(s.Time, w.Now))
-	default:
+	isNewestStored := s.Kind == "store" && !s.Past && !s.Time.IsZero()
+	if isNewestStored || s.Captured > 0 {
+		w.line("  If there were writes after %s, they are lost.", Moment(w.savedUntil(s), w.Now))
+	} else {
 		w.line("  If there were writes after revision %d, they are lost.", s.Revision)
 	}
+}
+
+// savedUntil returns the last time at which a source is known to have had all writes.
+func (w *Writer) savedUntil(s restore.Source) time.Time {
+	if w.SeenUntil == nil {
+		return s.Time
+	}
+	return w.SeenUntil(catalog.Moment{Time: s.Time, Revision: s.Revision})
 }
 
 // describeEffect writes what the comparison has found.

@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // few is the number of agents up to which each has a line of its own.
@@ -35,6 +36,9 @@ type Writer struct {
 
 	// Shorten leaves out of a note what the command has printed already. It can be nil.
 	Shorten func(failure.Note) string
+
+	// SeenUntil returns until when a stored state is known to have been the newest one. It can be nil.
+	SeenUntil func(stored catalog.Moment) time.Time
 
 	plan      restore.Plan
 	resumes   bool

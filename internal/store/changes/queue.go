@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/file"
 )
 
@@ -35,6 +37,22 @@ type Position struct {
 	Last    int64  // the last revision that the disk or a store has taken; 0 in the note of an earlier version
 	LastTag string
 	Machine string // empty in the note of an earlier version
+	// Seen is the last time at which the cluster had no revision after a stored one. It can be out of date.
+	Seen catalog.Moment `json:",omitzero"`
+}
+
+// SeenUntil returns until when a stored state is known to have been the newest one. That is later than the time of the
+// state if the capture of this machine has seen no further write.
+func (q Queue) SeenUntil(stored catalog.Moment) time.Time {
+	own := q.readPosition()
+	stream := ParseStream(own.Stream)
+
+	// A stream that began later can be of another history with the same revision.
+	hasWatched := stream != nil && !stream.Began.After(stored.Time)
+	if hasWatched && own.Seen.Revision == stored.Revision && own.Seen.Time.After(stored.Time) {
+		return own.Seen.Time
+	}
+	return stored.Time
 }
 
 // readPosition returns a zero value if this machine has no note that can be read.

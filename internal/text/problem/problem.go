@@ -6,7 +6,7 @@ import "github.com/requorum/requorum/internal/text/advice"
 // UnrecordedRestore is the alert of the first backup after a restore that no store knows. The records of suspicious
 // backups contain this text, and serve recognizes the alert by it.
 const UnrecordedRestore = "etcd seems restored, but no restore is recorded yet. That is expected until you have run " +
-	"restore --decision. If you did not restore etcd, find out who did"
+	"restore --finish. If you did not restore etcd, find out who did"
 
 // A Problem is something that a person should know.
 type Problem struct {

@@ -122,6 +122,7 @@ func run(ctx context.Context, o Options, q *queue) {
 	all.Go(func() {
 		for clock.Sleep(ctx, c.Interval) == nil {
 			c.Report(c.currentStatus())
+			c.noteSeen()
 			c.flush(ctx) // the disk may have room again
 		}
 	})

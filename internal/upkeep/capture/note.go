@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/flock"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // A note lets the next process continue a stream while the stores are away, and without the right to read it. Its
@@ -43,7 +44,7 @@ func (n *note) begin(s *changes.Stream, secret string, start int64, tag string) 
 	defer n.mu.Unlock()
 	n.Stream, n.Secret = s.Name, secret
 	n.Start, n.StartTag = start, tag
-	n.Last, n.LastTag = start, tag
+	n.Last, n.LastTag, n.Seen = start, tag, catalog.Moment{}
 	n.save()
 }
 
@@ -57,9 +58,25 @@ func (n *note) advance(g *segment) {
 	}
 }
 
-// save overwrites the note with one call, which also works on a full disk. Readers ignore what follows the first value.
-// After a failure it empties the file, so that the next process takes a backup, and does not trust an old end.
+// see records until when the cluster had no revision after a stored one. That need not outlast a power failure.
+func (n *note) see(m catalog.Moment) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if m.Time.After(n.Seen.Time) {
+		n.Seen = m
+		n.write()
+	}
+}
+
+// save writes the note durably.
 func (n *note) save() {
+	n.write()
+	_ = n.file.Sync() // nothing else can be tried
+}
+
+// write overwrites the note with one call, which also works on a full disk. Readers ignore what follows the first value.
+// After a failure it empties the file, so that the next process takes a backup, and does not trust an old end.
+func (n *note) write() {
 	text, err := json.Marshal(n)
 	if err == nil {
 		_, err = n.file.WriteAt(text, 0)
@@ -67,7 +84,21 @@ func (n *note) save() {
 	if err != nil {
 		text = nil
 	}
-	_ = errors.Join(n.file.Truncate(int64(len(text))), n.file.Sync()) // nothing else can be tried
+	_ = n.file.Truncate(int64(len(text))) // nothing else can be tried
+}
+
+// noteSeen records in the note until when a store is known to have all writes.
+func (c *capture) noteSeen() {
+	var seen catalog.Moment
+	c.mu.Lock()
+	for _, d := range c.destinations {
+		if d.lacks == nil && d.taken.Time.After(seen.Time) {
+			seen = d.taken
+		}
+	}
+	c.mu.Unlock()
+
+	c.note.see(seen)
 }
 
 // resume takes over the queue and the stream of the last process.

@@ -125,7 +125,7 @@ func runList(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
 		noteDamage(a, snaps)
 		noteLines(a, rows)
 		if unread == nil {
-			noteRanges(ctx, a, repo, snaps, early)
+			noteRanges(ctx, targets[0], repo, snaps, early)
 		}
 	}
 	return partly

@@ -108,8 +108,9 @@ func rangeTable(ranges catalog.Ranges, isBrief bool) (header []string, table [][
 }
 
 // noteRanges prints the times and revisions that can be restored.
-func noteRanges(ctx context.Context, a *cli.App, repo *repository.Repository, snaps []catalog.Snapshot,
+func noteRanges(ctx context.Context, t *wiring.Target, repo *repository.Repository, snaps []catalog.Snapshot,
 	early earlyLines) {
+	a := t.App
 	ranges, _ := repo.Ranges(ctx, snaps, summaryReads) // the summary shows what is unknown, and --ranges why
 	if ranges = early.joinRanges(ranges); len(ranges) == 0 {
 		return
@@ -119,6 +120,9 @@ func noteRanges(ctx context.Context, a *cli.App, repo *repository.Repository, sn
 		a.PrintNote("it is unknown which states between the backups can be restored (see --ranges)")
 		return
 	}
+
+	newest := &ranges[len(ranges)-1]
+	newest.Until = wiring.QueueOf(t).SeenUntil(catalog.Moment{Time: newest.Until, Revision: newest.Last})
 
 	isInexact := func(r catalog.Range) bool { return r.State != catalog.RangeExact }
 	exact := slices.DeleteFunc(slices.Clone(ranges), isInexact)

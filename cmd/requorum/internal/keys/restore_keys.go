@@ -89,7 +89,7 @@ the writes. After an interruption, repeat the same command.`,
 		"backup ID"
 	flags.BoolVar(&f.Overwrite, "overwrite", false,
 		"also put back overwritten keys (not needed for one KEY that you confirm at the prompt)")
-	flags.BoolVar(&f.Exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")
+	flags.BoolVar(&f.Exact, "exact", false, "like --overwrite, and also delete keys that did not exist at that time")
 	flags.StringVar(&f.undo, "undo", "", "undo the restore-keys run that printed this `ID`")
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept keys from a backup of another cluster")
 	flags.BoolVar(&f.IgnoreQuota, "ignore-quota", false, "write the keys even if they could fill etcd's quota")

@@ -21,14 +21,14 @@ import (
 )
 
 // This file has the three calls of a restore that reaches no host: --data-dir decides, --decision with --data-dir
-// writes one member, and --decision alone proves the cluster.
+// writes one member, and --finish proves the cluster.
 
 // hostlessFlags are the flags that only such a restore has.
 type hostlessFlags struct {
 	source          wiring.SourceFlags
 	layout          hostless.Layout
 	dataDir, walDir string
-	decision        string
+	decision        string // the file of --decision or --finish
 }
 
 func (f *hostlessFlags) add(cmd *cobra.Command) {
@@ -42,7 +42,8 @@ func (f *hostlessFlags) add(cmd *cobra.Command) {
 		"with --data-dir: all members, as `NAME=URL,…` (default from the backup)")
 	flags.String("initial-cluster-token", "", "ignored; every restore gets a random `TOKEN`")
 	flags.StringVar(&f.decision, "decision", "",
-		"continue the restore that wrote this `FILE`; step 1 prints the whole command")
+		"for several members: write --data-dir from this `FILE`, which step 1 has made")
+	flags.StringVar(&f.decision, "finish", "", "step 3: verify the restore that has made this `FILE`, and record it")
 
 	f.source.AddCluster(cmd)
 	f.source.NeedsNoEtcd, f.source.Restores = true, true
@@ -73,7 +74,9 @@ func (f *hostlessFlags) validate(cmd *cobra.Command) error {
 		reject(f.isHostless(), hostFlags, "needs a way to the hosts, and --data-dir stops and starts nothing: stop "+
 			"etcd yourself, and leave lost members out with --without"),
 		reject(f.dataDir == "", memberFlags, "describes a member, and needs --data-dir"),
-		reject(f.decision != "", decidingFlags, "belongs to the first call: the file of --decision has fixed the restore"),
+		reject(f.dataDir == "", []string{"decision"}, "needs --data-dir; once etcd runs, give the file to --finish"),
+		reject(f.dataDir != "", []string{"finish"}, "verifies a cluster that runs, and takes no --data-dir"),
+		reject(f.decision != "", decidingFlags, "belongs to the first call, whose file has fixed the restore"),
 	)
 }
 

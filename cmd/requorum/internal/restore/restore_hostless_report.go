@@ -92,7 +92,7 @@ func (c hostlessCall) showSteps(out written) {
 
 // lastCommand returns the command that proves the cluster of a decision.
 func (c hostlessCall) lastCommand(t *wiring.Target, decision string) advice.Command {
-	command := advice.Run("restore", t.Cluster.Name).Command.With(advice.Flag{Name: "--decision", Value: decision})
+	command := advice.Run("restore", t.Cluster.Name).Command.With(advice.Flag{Name: "--finish", Value: decision})
 	if deadline := t.Flags.Lookup("agent-deadline"); deadline.Changed {
 		command = command.With(advice.Flag{Name: "--agent-deadline", Value: deadline.Value.String()})
 	}
@@ -188,7 +188,7 @@ func (c hostlessCall) showFinished(t *wiring.Target, cluster string, report rest
 func (c hostlessCall) showUnrecorded(t *wiring.Target, why string, r wiring.Recording) {
 	finishWith := func(decision string) advice.Command {
 		return advice.Run("restore", t.Cluster.Name).Command.
-			With(advice.Flag{Name: "--decision", Value: decision}).
+			With(advice.Flag{Name: "--finish", Value: decision}).
 			With(advice.Each("--without", c.flags.Without...)...)
 	}
 	command := finishWith(filepath.Base(c.decision))

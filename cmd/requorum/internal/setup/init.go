@@ -43,9 +43,9 @@ asks where to store backups, and whether to encrypt them. Backups are signed wit
 cluster is called etcd unless you give another name.
 
 If you run it as root, and requorum is installed from its deb or rpm package, it writes /etc/requorum/requorum.yaml
-and enables the systemd service. The service gets the store's credentials and etcd's TLS files only if you agree, and
-never SSH keys or temporary credentials. init also offers a daily check: a systemd timer that tests whether root can
-still reach and restore every member.
+and enables the systemd service. The service needs the store's credentials and etcd's TLS files, and init asks before it
+hands them over. init also offers a daily check: a systemd timer that tests whether root can still reach and restore
+every member.
 
 Exit code 3 means that the configuration is written, but something would not work yet: the service, the daily check,
 or a restore.

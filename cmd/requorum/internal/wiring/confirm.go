@@ -85,7 +85,7 @@ func (t *Target) Narrate() {
 		out = t.Err
 	}
 	t.Brief = &summary.Writer{Reporter: t.Reporter, Out: t.Prose(out), Now: cli.Now(),
-		Undo: t.Mention("rollback", t.Cluster.Name), Shorten: t.Shorten}
+		Undo: t.Mention("rollback", t.Cluster.Name), Shorten: t.Shorten, SeenUntil: QueueOf(t).SeenUntil}
 	t.Progress = t.Brief
 }
 

@@ -93,7 +93,7 @@ func (t *Target) RepositoryOptions(ctx context.Context) (repository.Options, err
 	o := repository.Options{Cluster: t.Cluster.Name, Path: t.Cluster.Path, Log: t.Log(),
 		SweepAfter: time.Duration(t.Cluster.SweepAfter), Identities: t.Identities, Trust: t.Cluster.Trust()}
 	o.Trust.AllowUnsigned = t.AllowUnsigned
-	queue := changes.QueueIn(t.Spool().Dir, t.Cluster.QueueName())
+	queue := QueueOf(t)
 	isServedHere := t.IsByFlags() && queue.HasChanges(ctx) // only the flags of serve show that changes are captured
 	if t.Cluster.Capture > 0 || isServedHere {
 		o.Queue = queue
@@ -134,6 +134,9 @@ func (t *Target) RepositoryOptions(ctx context.Context) (repository.Options, err
 	}
 	return o, nil
 }
+
+// QueueOf returns the queue that a capture of the cluster has on this machine. It need not exist.
+func QueueOf(t *Target) changes.Queue { return changes.QueueIn(t.Spool().Dir, t.Cluster.QueueName()) }
 
 // Identities reads the secret keys. Only commands that decrypt backups need permission to read them.
 func (t *Target) Identities() (ids []age.Identity, err error) {
