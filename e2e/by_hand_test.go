@@ -24,3 +24,11 @@ timeout 300 sh -c 'requorum repair dcs --yes' --data-dir $PWD/work/`+dataDir).
 		})
 	}
 }
+
+// etcd still serves from a data dir that was moved away, and ends when it next looks for its files.
+func TestDataDirMovedWhileEtcdRuns(t *testing.T) {
+	t.Parallel()
+	const neverLooks = "--max-snapshots 0 --max-wals 0"
+	inPrivate(t, "up one 2379 "+neverLooks+"; $init; mv one moved; requorum repair dcs --plan").
+		Exits(t, command.ExitError, "deleted or moved", "requorum backup dcs")
+}

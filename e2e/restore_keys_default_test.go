@@ -152,7 +152,7 @@ func TestOverwrittenKeyNeedsOneCallOnATerminal(t *testing.T) {
 		t.Errorf("a value is shown unasked:\n%s", shown)
 	}
 	shown := s.typed("printf 'show\\nno\\n' "+answered, command.ExitError)
-	if !regexp.MustCompile(`now:\s+oops\s+value put back:\s+good\s+Type the`).MatchString(shown) {
+	if !regexp.MustCompile(`now:\s+.oops.\s+value put back:\s+.good.\s+Type `).MatchString(shown) {
 		t.Errorf("the values are not shown before the next question:\n%s", shown)
 	}
 	s.expectValue("/app/01", "oops")

@@ -147,7 +147,8 @@ func (fl *fleet) describeMachine(ctx context.Context, o *observation, member Mem
 // findMissingFile returns [decide.Machine].Lacks. Files that are only looked for in the wrong place are not missing.
 func findMissingFile(s State, disk diagnosis.Disk) decide.MemberFile {
 	hasOtherSettings := slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.Check == "flags" })
-	if s.Stopped() || s.OtherDir != "" || hasOtherSettings {
+	isMovedAway := len(s.Running) > 0 && !s.Exists && !s.Unseen // etcd names this place, and will soon look there
+	if s.Stopped() || s.OtherDir != "" || (hasOtherSettings && !isMovedAway) {
 		return ""
 	}
 

@@ -105,8 +105,9 @@ func (p *memberDirs) stop(ctx context.Context) error {
 		case u.stopped():
 			return p.noteStopped()
 		case took > stopGrace:
-			return p.hostError(restore.HostRunning, "stop it by hand and run the same command again",
-				"%s after the stop command succeeded: %s", stopGrace, u)
+			return p.hostError(restore.HostRunning,
+				"end that process, and any program that starts it again; then run the same command again",
+				"still in use %s after the stop: %s", stopGrace, u)
 		case took > again: // another program started it meanwhile
 			again += stopAgain
 			if err := p.service().apply(ctx, restore.ActStop); err != nil {

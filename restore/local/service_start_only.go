@@ -45,14 +45,15 @@ func (s startOnly) apply(ctx context.Context, a restore.Action) error {
 
 // terminate asks a process to end, and waits until it has.
 func (s startOnly) terminate(ctx context.Context, pid int) error {
-	const advice = "stop it by hand and run the same command again"
 	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
-		return s.hostError(restore.HostRunning, advice, "stop etcd, process %d: %v", pid, err)
+		return s.hostError(restore.HostRunning, "stop it by hand and run the same command again",
+			"stop etcd, process %d: %v", pid, err)
 	}
 
 	for begun := time.Now(); procs.IsAlive(pid); {
 		if time.Since(begun) > s.timeout() {
-			return s.hostError(restore.HostRunning, advice, "etcd, process %d, did not end within %s", pid, s.timeout())
+			return s.hostError(restore.HostRunning, "end it with kill -KILL, and run the same command again",
+				"etcd, process %d, did not end within %s", pid, s.timeout())
 		}
 		if err := clock.Sleep(ctx, exitPoll); err != nil {
 			return fmt.Errorf("%s: stop: %w", s.member.Name, err)

@@ -28,7 +28,7 @@ func (c *cluster) findDeletedFiles() (causes []Cause) {
 		save := c.run("backup").Noting("saves the data; etcd can end at any moment")
 		save.Then = new(c.chooseRebuild(withoutLog))
 		causes = append(causes, Cause{Kind: FilesDeleted, Members: withoutLog,
-			What: "the raft log is deleted on " + list(withoutLog) + warning, Otherwise: []advice.Choice{save}})
+			What: "the raft log is deleted or moved on " + list(withoutLog) + warning, Otherwise: []advice.Choice{save}})
 	}
 	return causes
 }

@@ -52,7 +52,7 @@ func (w *Writer) describeLaterWrites(s restore.Source) {
 
 // savedUntil returns the last time at which a source is known to have had all writes.
 func (w *Writer) savedUntil(s restore.Source) time.Time {
-	if w.SeenUntil == nil {
+	if w.SeenUntil == nil || w.plan.Request.At != "" {
 		return s.Time
 	}
 	return w.SeenUntil(catalog.Moment{Time: s.Time, Revision: s.Revision})

@@ -250,15 +250,10 @@ func (c keyChange) print(w io.Writer, times *timeColumn) error {
 	_, err := fmt.Fprintf(w, changeColumns, c.ModRevision, times.next(c.after, c.before), c.kind(), size,
 		safetext.Line(c.Key))
 	if err == nil && c.value != nil {
-		_, err = io.WriteString(w, indentValue(c.value))
+		text := strings.TrimSuffix(safetext.Text(string(c.value)), "\n")
+		_, err = fmt.Fprintf(w, "    %s\n", strings.ReplaceAll(text, "\n", "\n    "))
 	}
 	return err
-}
-
-// indentValue returns the value of a key as indented lines, without control characters.
-func indentValue(value []byte) string {
-	text := strings.TrimSuffix(safetext.Text(string(value)), "\n")
-	return "    " + strings.ReplaceAll(text, "\n", "\n    ") + "\n"
 }
 
 func (c keyChange) json() any {

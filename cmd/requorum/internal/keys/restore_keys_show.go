@@ -103,7 +103,8 @@ func (r *keysRun) onlyOverwrite(d writeDecision) (_ restorekeys.Step, found bool
 	return step, step.Before != nil && step.After != nil
 }
 
-// showValues prints both values of an overwritten key, for a person who has asked for them.
+// showValues prints both values of an overwritten key, for a person who has asked for them. Of long values, it prints
+// the part in which they first differ.
 func showValues(w io.Writer, s restorekeys.Step) error {
 	now, errNow := s.After.Value()
 	past, errPast := s.Before.Value()
@@ -111,8 +112,28 @@ func showValues(w io.Writer, s restorekeys.Step) error {
 		return fmt.Errorf("read the values: %w", err)
 	}
 
-	_, err := fmt.Fprintf(w, "  value now:\n%s  value put back:\n%s", indentValue(now), indentValue(past))
+	common := 0
+	for common < min(len(now), len(past)) && now[common] == past[common] {
+		common++
+	}
+	_, err := fmt.Fprintf(w, "  value now:       %s\n  value put back:  %s\n", quoteAround(now, common),
+		quoteAround(past, common))
 	return err
+}
+
+// quoteAround returns the part of a value around an offset. The quotes show spaces and binary bytes.
+func quoteAround(value []byte, offset int) string {
+	const before, after = 100, 300
+	start, end := max(0, offset-before), min(len(value), offset+after)
+
+	text := fmt.Sprintf("%#q", value[start:end])
+	if start > 0 {
+		text = "... " + text
+	}
+	if end < len(value) {
+		text += " ..."
+	}
+	return text
 }
 
 // noteValues describes both values of an overwritten key. It does not print them, because they can be secrets.

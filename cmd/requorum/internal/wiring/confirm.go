@@ -21,7 +21,12 @@ func (t *Target) AskName(ctx context.Context) (bool, error) {
 // show prints. If show is nil, there is no such answer.
 func AskNameOrShow(ctx context.Context, t *Target, what string, show func() error) (bool, error) {
 	const showWord = "show"
-	for mistakes := 0; mistakes < 3; {
+	tries := 3
+	if show != nil {
+		tries++
+	}
+
+	for range tries {
 		question := fmt.Sprintf("Type the cluster's name, %q, to continue: ", t.Cluster.Name)
 		if show != nil {
 			question = fmt.Sprintf("Type %q to see %s, or the cluster's name, %q, to continue: ", showWord, what,
@@ -40,9 +45,7 @@ func AskNameOrShow(ctx context.Context, t *Target, what string, show func() erro
 			if err := show(); err != nil {
 				return false, err
 			}
-			show = nil
 		default:
-			mistakes++
 			t.PrintNote("%q is not the name of the cluster.", answer)
 		}
 	}
