@@ -114,6 +114,8 @@ func TestCaptureTrapsOfUsers(t *testing.T) {
 			if !maps.Equal(live, propBucket(t, s.propExport(newest), "authUsers")) {
 				t.Error("the newest state has the old password")
 			}
+			s.lose()
+			s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "users and roles are those of the backup")
 		})
 	}
 }

@@ -58,6 +58,8 @@ func (sf *sourceFinder) resolve(ctx context.Context, history *storedHistory, o *
 	if p.Past {
 		src.Past, src.Revision, src.Time, src.Line = true, p.Revision, p.Time, p.Line
 		p.Note = state.JoinNotes(p.Note, sf.archive.describeAccess(ctx, p))
+	} else if p.Kind == state.KindStore && src.Captured > 0 && p.Manifest.AuthEnabled { // captured changes have only keys
+		p.Note = state.JoinNotes(p.Note, "users and roles are those of the backup, and later changes to them are lost")
 	}
 	src.prependNote(p.Note)
 	return src, err

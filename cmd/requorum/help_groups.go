@@ -27,8 +27,8 @@ var ownFlagGroups = map[string][]flagGroup{
 	},
 	"requorum restore": {
 		{"Flags", []string{"plan", "at", "before", "from", "yes"}},
-		{"Without a configuration", []string{"store", "data-dir", "finish", "decision", "endpoints", "path", "name", "wal-dir",
-			"initial-advertise-peer-urls", "initial-cluster", "initial-cluster-token"}},
+		{"Without a configuration", []string{"store", "data-dir", "finish", "decision", "endpoints", "path", "name",
+			"wal-dir", "initial-advertise-peer-urls", "initial-cluster", "initial-cluster-token"}},
 		{"If machines are missing", []string{"without", "fenced", "gone"}},
 		{onRequest, []string{"replace-healthy", "other-cluster", "allow-unsigned", "keep-leased", "drop-leased",
 			"set-password"}},

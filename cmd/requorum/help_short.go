@@ -8,7 +8,8 @@ import (
 
 const shortHelp = `etcd is down? requorum repair
 
-Backs up etcd, restores it to any point in time, and checks its clients.
+Backs up etcd, and restores it to any point in time. Afterwards it checks that
+Patroni and Kubernetes work again.
 
 Usage:
   requorum COMMAND [CLUSTER] [flags]

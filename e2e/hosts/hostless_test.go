@@ -39,7 +39,8 @@ func TestHostlessWithPatroni(t *testing.T) {
 
 	first := asUser("requorum restore --store '"+s3Store+"' --data-dir "+debianData).
 		Exits(t, command.ExitOK, "every node of Patroni", "will not start on its old data")
-	printed := regexp.MustCompile(`requorum restore .*--(?:decision|finish) (\S+).*`).FindAllStringSubmatch(first.Stdout, -1)
+	withFile := regexp.MustCompile(`requorum restore .*--(?:decision|finish) (\S+).*`)
+	printed := withFile.FindAllStringSubmatch(first.Stdout, -1)
 	if len(printed) != len(s.all)+1 {
 		t.Fatalf("want a command for each host, and a last one: %s", first)
 	}

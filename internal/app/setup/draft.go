@@ -134,7 +134,7 @@ func (d Draft) clusterText(stores []string) string {
 		line("    schedules: {snapshot: \"@hourly\"} # as in the crontab; cron does not read this")
 		line("    objectives: {rpo: 90m} # requorum check reports an older backup")
 	case !d.isForRepair:
-		line("    schedules: # as in a crontab, in UTC; serve starts up to a minute later")
+		line("    schedules: # as in a crontab, in UTC; a run may begin up to a minute late")
 		line("      snapshot: \"@hourly\" # takes a backup\n      verify: \"@daily\" # reads backups back, and checks them")
 		if len(d.Recipients) == 0 || d.IdentityFile != "" { // a drill decrypts a backup
 			line("      drill: \"@weekly\" # rehearses a restore on this machine")

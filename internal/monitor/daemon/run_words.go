@@ -67,6 +67,6 @@ type extraReason string
 
 const (
 	onRequest  extraReason = "it was requested"
-	forCapture extraReason = "saving new writes needs a fresh backup to start from"
+	forCapture extraReason = "serve takes one when it starts, and after an interruption"
 	forMembers extraReason = "the newest backup does not have the present members"
 )

@@ -149,6 +149,7 @@ func (c *capture) runSessions(ctx context.Context) {
 		began := time.Now()
 		err := c.runSession(ctx, attempt)
 		c.Tried()
+		c.noteSeen()
 		c.mu.Lock()
 		isNews := c.watchErr == nil || errors.Is(c.watchErr, errNotBegun) || errors.Is(err, errBroken)
 		if ctx.Err() == nil && isNews {

@@ -74,8 +74,8 @@ func (n *note) save() {
 	_ = n.file.Sync() // nothing else can be tried
 }
 
-// write overwrites the note with one call, which also works on a full disk. Readers ignore what follows the first value.
-// After a failure it empties the file, so that the next process takes a backup, and does not trust an old end.
+// write overwrites the note with one call, which also works on a full disk. Readers ignore what follows the first
+// value. After a failure it empties the file, so that the next process takes a backup, and does not trust an old end.
 func (n *note) write() {
 	text, err := json.Marshal(n)
 	if err == nil {

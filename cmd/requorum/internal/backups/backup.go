@@ -99,8 +99,12 @@ func PrintBackup(a *cli.App, result backup.Result, err error) error {
 		if m.Sealed() {
 			sealed = "encrypted"
 		}
-		fmt.Fprintf(a.Prose(a.Out), "%s: backup %s at revision %d: %s, %s%s, %s\n", cli.ClusterLabel(a, m.Cluster), m.ID,
-			m.Revision, summary.Keys(m.Keys), catalog.Size(storedBytes(m)), describePlace(a, result.Stores), sealed)
+		verb := "" // scripts may match the line of a pipe
+		if a.IsBriefScreen() {
+			verb = "took "
+		}
+		fmt.Fprintf(a.Prose(a.Out), "%s: %sbackup %s at revision %d: %s, %s%s, %s\n", cli.ClusterLabel(a, m.Cluster), verb,
+			m.ID, m.Revision, summary.Keys(m.Keys), catalog.Size(storedBytes(m)), describePlace(a, result.Stores), sealed)
 		return err
 	}
 	if m.Sealed() {
