@@ -284,7 +284,8 @@ func TestIdleClusterIsSavedUntilItWasSeen(t *testing.T) {
 
 	serve.Kill(t)
 	s.lose()
-	for arguments, before := range map[string]string{"check dcs": `saved\s+until`, "restore dcs --plan": "saw etcd at"} {
+	wordsBeforeTime := map[string]string{"check dcs": `saved\s+until`, "restore dcs --plan": `writes\s+after`}
+	for arguments, before := range wordsBeforeTime {
 		if text := shown(arguments); !isLater(text, before) {
 			t.Errorf("%s shows a time before %s:\n%s", arguments, idle, text)
 		}

@@ -190,6 +190,10 @@ func TestKeyDeletedBeforeARestoreLeadsToItsLog(t *testing.T) {
 	if shown := s.typed(log, command.ExitOK); !strings.Contains(strings.ToLower(shown), "delete") {
 		t.Errorf("the log lacks the deletion:\n%s", shown)
 	}
+	r := s.run("log", "dcs", "/app/01", "--since", "1").Exits(t, command.ExitOK, "a restore skipped the revision numbers")
+	if strings.Contains(r.Stderr, "warning") {
+		t.Errorf("the skipped revisions count as lost: %s", r)
+	}
 }
 
 // An undo record has no version of etcd, so a drill that took it for the newest backup would run the built-in etcd.

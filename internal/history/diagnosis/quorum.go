@@ -219,7 +219,7 @@ func (c *cluster) describeAnswers() Cause {
 	case c.Hosts.Access == NoMembers && c.Hosts.Distribution == "":
 		start := c.offerStartByHand()
 		if start != nil { // that member has its data, too
-			cause.Otherwise[0].If += ", but the first choice does not apply"
+			cause.Otherwise[0].If += ", but just starting etcd is not enough"
 		}
 		cause.Otherwise = slices.Concat(start, c.offerWithoutHosts(), cause.Otherwise)
 	case c.Hosts.Access == HostsFail:

@@ -67,6 +67,6 @@ type extraReason string
 
 const (
 	onRequest  extraReason = "it was requested"
-	forCapture extraReason = "serve takes one when it starts, and after an interruption"
+	forCapture extraReason = "new writes need a recent backup to build on"
 	forMembers extraReason = "the newest backup does not have the present members"
 )

@@ -43,20 +43,16 @@ func (w *Writer) describeLoss(p restore.Plan) {
 // describeLaterWrites writes where a source ends, with the time if that is exact.
 func (w *Writer) describeLaterWrites(s restore.Source) {
 	isNewestStored := s.Kind == "store" && !s.Past && !s.Time.IsZero()
-	switch seen := w.seenUntil(s); {
-	case isNewestStored && seen.Sub(s.Time) >= time.Second:
-		w.line("  serve last saw etcd at %s, with no newer writes. If there were writes after that, they are lost.",
-			Moment(seen, w.Now))
-	case isNewestStored, s.Captured > 0:
-		w.line("  If there were writes after %s, they are lost.", Moment(s.Time, w.Now))
-	default:
+	if isNewestStored || s.Captured > 0 {
+		w.line("  If there were writes after %s, they are lost.", Moment(w.savedUntil(s), w.Now))
+	} else {
 		w.line("  If there were writes after revision %d, they are lost.", s.Revision)
 	}
 }
 
-// seenUntil returns the last time at which a source is known to have had all writes.
-func (w *Writer) seenUntil(s restore.Source) time.Time {
-	if w.SeenUntil == nil {
+// savedUntil returns the last time at which a source is known to have had all writes.
+func (w *Writer) savedUntil(s restore.Source) time.Time {
+	if w.SeenUntil == nil || w.plan.Request.At != "" {
 		return s.Time
 	}
 	return w.SeenUntil(catalog.Moment{Time: s.Time, Revision: s.Revision})

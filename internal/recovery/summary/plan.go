@@ -88,7 +88,8 @@ func (w *Writer) describeSource(p restore.Plan) string {
 	case s.Past:
 		what = fmt.Sprintf("revision %d in %s", s.Revision, what)
 	case s.Captured > 0:
-		what, facts = what+" and the writes saved up to "+Moment(s.Time, w.Now), []string{Ago(s.Time, w.Now)}
+		until := w.savedUntil(s)
+		what, facts = what+" and the writes saved up to "+Moment(until, w.Now), []string{Ago(until, w.Now)}
 		if p.Request.At != "" {
 			facts = append(facts, fmt.Sprint("revision ", s.Revision))
 		}

@@ -38,8 +38,8 @@ func NewServeCommand(env *wiring.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve [CLUSTER]",
 		Short: "Run scheduled backups and drills, with alerts, metrics and a status page",
-		Long: `Takes backups on a schedule. Between them, it saves every new write, unless you remove the setting capture
-from the configuration. It watches etcd, and serves a status page, metrics and a JSON API.
+		Long: `Takes backups on a schedule. With --store, or with the configuration that init writes, it also saves
+every write between them. It watches etcd, and serves a status page, metrics and a JSON API.
 
 After init, it needs no flags. The schedule is schedules.snapshot in the configuration file. SIGHUP reloads that file;
 if it is invalid, you get an alert, and the old settings stay.
