@@ -290,4 +290,15 @@ func TestIdleClusterIsSavedUntilItWasSeen(t *testing.T) {
 			t.Errorf("%s shows a time before %s:\n%s", arguments, idle, text)
 		}
 	}
+
+	isDoubted := func(at time.Time) bool {
+		r := s.run("restore", "dcs", "--plan", "--at", at.Format(time.RFC3339)).Exits(t, command.ExitOK)
+		return strings.Contains(r.Stdout+r.Stderr, "last known one")
+	}
+	if seen := idle.Add(-time.Second); isDoubted(seen) {
+		t.Errorf("the state of %s is in doubt, although serve has seen it", seen)
+	}
+	if unseen := time.Now().Add(time.Second); !isDoubted(unseen) {
+		t.Errorf("the state of %s counts as known, although serve had ended", unseen)
+	}
 }

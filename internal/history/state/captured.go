@@ -203,9 +203,19 @@ func (f *Finder) capturedAt(ctx context.Context, line string, at time.Time) (rev
 // refineMoment returns the state at a moment by the captured changes, or else p, which the backups alone show.
 func (f *Finder) refineMoment(ctx context.Context, p Point, at time.Time) (Point, error) {
 	revision, exact, err := f.capturedAt(ctx, p.Line, at)
-	if err != nil || revision < p.Revision || revision == p.Revision && !exact {
+	if err != nil {
 		return p, err
 	}
+
+	// No later change can prove the state of an idle cluster, but the capture of this machine may have seen it.
+	last := catalog.Moment{Time: at, Revision: max(revision, p.Revision)}
+	if changes.Of(f.Backups).Queue.SeenUntil(last).After(at) {
+		revision, exact = last.Revision, true
+	}
+	if addsNothing := revision < p.Revision || (revision == p.Revision && !exact); addsNothing {
+		return p, nil
+	}
+
 	found, err := f.inLine(ctx, p.Line, revision)
 	switch {
 	case err != nil || found.Revision < p.Revision:
