@@ -29,6 +29,8 @@ timeout 300 sh -c 'requorum repair dcs --yes' --data-dir $PWD/work/`+dataDir).
 func TestDataDirMovedWhileEtcdRuns(t *testing.T) {
 	t.Parallel()
 	const neverLooks = "--max-snapshots 0 --max-wals 0"
-	inPrivate(t, "up one 2379 "+neverLooks+"; $init; mv one moved; requorum repair dcs --plan").
-		Exits(t, command.ExitError, "deleted or moved", "requorum backup dcs")
+	inPrivate(t, "up one 2379 "+neverLooks+`; $init
+mv one moved; requorum repair dcs --plan || echo "code $?"
+mv moved one; requorum repair dcs --plan`).
+		Exits(t, command.ExitOK, "deleted or moved", "move it back", "code 1", "needs no repair")
 }

@@ -25,10 +25,14 @@ func (c *cluster) findDeletedFiles() (causes []Cause) {
 	}
 
 	if len(withoutLog) > 0 {
-		save := c.run("backup").Noting("saves the data; etcd can end at any moment")
+		// Moving back loses nothing, and a restore refuses an etcd that has its files in another place.
+		moveBack := c.run("repair").OnlyIf("it was moved").After("move it back")
+		save := c.run("backup").OnlyIf("it was deleted").Noting("saves the data; etcd can end at any moment")
 		save.Then = new(c.chooseRebuild(withoutLog))
+
 		causes = append(causes, Cause{Kind: FilesDeleted, Members: withoutLog,
-			What: "the raft log is deleted or moved on " + list(withoutLog) + warning, Otherwise: []advice.Choice{save}})
+			What:      "the raft log is deleted or moved on " + list(withoutLog) + warning,
+			Otherwise: []advice.Choice{moveBack, save}})
 	}
 	return causes
 }
