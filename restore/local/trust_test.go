@@ -264,8 +264,8 @@ func TestProgramOfAService(t *testing.T) {
 	})
 }
 
-// init must not take a process for a member because it claims the member's URLs or data dir, and the commands that it
-// writes must not match such a process.
+// init must not take a process for a member because it claims the member's URLs or data dir, and the service that it
+// writes must not stop such a process.
 func TestServersOfOtherUsers(t *testing.T) {
 	m := newMachine(t)
 	show(t, "MainPID=0\n") // this test may run in a unit
@@ -295,10 +295,17 @@ func TestServersOfOtherUsers(t *testing.T) {
 	if s := find(genuine); len(servers) != 2 || s.Service != (restore.Service{}) || len(s.Flags.KeyPairs) > 0 {
 		t.Errorf("%d servers, want 2; that of another user has %+v and %+v", len(servers), s.Service, s.Flags.KeyPairs)
 	}
-	status := exec.Command("sh", "-c", find(byHand).Service.Status)
-	status.Env = append(os.Environ(), "REQUORUM_DATA_DIR="+roots)
-	if out, err := status.Output(); string(out) != fmt.Sprintln(byHand) {
-		t.Errorf("the commands match %q, want %d: %v", out, byHand, err)
+
+	r := newRig(t, m.dir)
+	r.member.DataDir, r.member.Service = roots, find(byHand).Service
+	dirs, err := r.h.openDirs(r.member, "")
+	m.must(err)
+	service, isStartOnly := dirs.service().(startOnly)
+	if !isStartOnly {
+		t.Fatalf("init writes the service %+v", r.member.Service)
+	}
+	if found, err := service.findServers(); !slices.Equal(found, []int{byHand}) {
+		t.Errorf("a stop would end %v, want %d: %v", found, byHand, err)
 	}
 }
 
