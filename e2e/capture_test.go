@@ -301,4 +301,12 @@ func TestIdleClusterIsSavedUntilItWasSeen(t *testing.T) {
 	if unseen := time.Now().Add(time.Second); !isDoubted(unseen) {
 		t.Errorf("the state of %s counts as known, although serve had ended", unseen)
 	}
+
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK)
+	serve = s.start("serve")
+	serve.WaitStderr(t, "changes are captured")
+	serve.Kill(t)
+	if text := shown("list dcs"); !isLater(text, `any time from .* to`) {
+		t.Errorf("after the restore, the old range ends before %s:\n%s", idle, text)
+	}
 }

@@ -39,20 +39,29 @@ type Position struct {
 	Machine string // empty in the note of an earlier version
 	// Seen is the last time at which the cluster had no revision after a stored one. It can be out of date.
 	Seen catalog.Moment `json:",omitzero"`
+	// Previous has Stream and Seen of the stream before this one, such as that before a restore. It can be nil.
+	Previous *Position `json:",omitempty"`
 }
 
 // SeenUntil returns until when a stored state is known to have been the newest one. That is later than the time of the
 // state if the capture of this machine has seen no further write.
 func (q Queue) SeenUntil(stored catalog.Moment) time.Time {
 	own := q.readPosition()
-	stream := ParseStream(own.Stream)
-
-	// A stream that began later can be of another history with the same revision.
-	hasWatched := stream != nil && !stream.Began.After(stored.Time)
-	if hasWatched && own.Seen.Revision == stored.Revision && own.Seen.Time.After(stored.Time) {
-		return own.Seen.Time
+	for _, p := range []*Position{&own, own.Previous} {
+		if p != nil && p.hasSeenLater(stored) {
+			return p.Seen.Time
+		}
 	}
 	return stored.Time
+}
+
+// hasSeenLater reports whether the stream has seen a stored state after its time.
+func (p *Position) hasSeenLater(stored catalog.Moment) bool {
+	// A stream that began later can be of another history with the same revision.
+	stream := ParseStream(p.Stream)
+	hasWatched := stream != nil && !stream.Began.After(stored.Time)
+
+	return hasWatched && p.Seen.Revision == stored.Revision && p.Seen.Time.After(stored.Time)
 }
 
 // readPosition returns a zero value if this machine has no note that can be read.

@@ -18,7 +18,9 @@ func TestSeenUntil(t *testing.T) {
 	}
 
 	note, err := json.Marshal(Position{Stream: "20270104T201000Z-cdf818194e3a8c32-klgbohun",
-		Seen: catalog.Moment{Time: at(30), Revision: 7}})
+		Seen: catalog.Moment{Time: at(30), Revision: 7},
+		Previous: &Position{Stream: "20270104T200100Z-5b2e18194e3a8c32-aqrwmzte",
+			Seen: catalog.Moment{Time: at(4), Revision: 7}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,6 +35,7 @@ func TestSeenUntil(t *testing.T) {
 		"the newest state":        {catalog.Moment{Time: at(20), Revision: 7}, at(30)},
 		"an earlier revision":     {catalog.Moment{Time: at(20), Revision: 6}, at(20)},
 		"a later revision":        {catalog.Moment{Time: at(20), Revision: 8}, at(20)},
+		"the previous stream":     {catalog.Moment{Time: at(2), Revision: 7}, at(4)},
 		"a later backup":          {catalog.Moment{Time: at(40), Revision: 7}, at(40)},
 		"a state before a stream": {catalog.Moment{Time: at(5), Revision: 7}, at(5)},
 	} {

@@ -42,6 +42,10 @@ func tagOf(secret, digest string) string {
 func (n *note) begin(s *changes.Stream, secret string, start int64, tag string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if !n.Seen.Time.IsZero() {
+		n.Previous = &changes.Position{Stream: n.Stream, Seen: n.Seen}
+	}
+
 	n.Stream, n.Secret = s.Name, secret
 	n.Start, n.StartTag = start, tag
 	n.Last, n.LastTag, n.Seen = start, tag, catalog.Moment{}

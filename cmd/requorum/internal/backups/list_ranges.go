@@ -121,15 +121,13 @@ func noteRanges(ctx context.Context, t *wiring.Target, repo *repository.Reposito
 		return
 	}
 
-	newest := &ranges[len(ranges)-1]
-	newest.Until = wiring.QueueOf(t).SeenUntil(catalog.Moment{Time: newest.Until, Revision: newest.Last})
-
 	isInexact := func(r catalog.Range) bool { return r.State != catalog.RangeExact }
 	exact := slices.DeleteFunc(slices.Clone(ranges), isInexact)
 	shown := exact[max(0, len(exact)-summaryRanges):]
 
 	a.PrintNote("with restore --at, you can also go back to:")
 	for _, r := range shown {
+		r.Until = wiring.QueueOf(t).SeenUntil(catalog.Moment{Time: r.Until, Revision: r.Last})
 		a.PrintNote("  %s", describeRange(a, r))
 	}
 	if len(shown) < len(ranges) {
