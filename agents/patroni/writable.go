@@ -1,6 +1,7 @@
 package patroni
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -49,7 +50,8 @@ func (p *proof) noteWritable(s *sample) {
 		return
 	}
 
-	p.writer = s.answers[primary].label()
+	// Its label would change once it registers, which would look like another primary.
+	p.writer = cmp.Or(s.answers[primary].knownName(), s.answers[primary].base)
 	if p.writable == nil {
 		p.writable = new(max(0, s.at.Sub(p.done.HealthyAt).Seconds()))
 	}

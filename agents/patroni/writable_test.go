@@ -59,13 +59,18 @@ func TestWritableSeconds(t *testing.T) {
 func TestWritableSince(t *testing.T) {
 	begun := time.Now()
 	leads := answer{endpoint: &endpoint{}, name: "db1", status: status{Role: "primary", State: "running"}}
+	unregistered := answer{endpoint: &endpoint{host: "10.0.0.1", base: "http://10.0.0.1:8008"}, expected: "db1",
+		status: leads.status}
 	silent := answer{err: errors.New("no answer")}
 	p := &proof{done: agents.Restored{HealthyAt: begun}}
 	for i, look := range []struct {
 		answer answer
 		holds  bool
 		want   float64 // seconds, 0 for unknown
-	}{{leads, false, 0}, {leads, true, 2}, {silent, false, 2}, {leads, true, 2}, {leads, false, 0}, {leads, true, 6}} {
+	}{
+		{leads, false, 0}, {leads, true, 2}, {silent, false, 2}, {leads, true, 2}, {leads, false, 0}, {leads, true, 6},
+		{unregistered, true, 6},
+	} {
 		look.answer.lock.holds = look.holds
 		p.noteWritable(&sample{at: begun.Add(time.Duration(i+1) * time.Second), scope: newScope(dir),
 			answers: []answer{look.answer}})
