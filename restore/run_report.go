@@ -16,7 +16,6 @@ import (
 	"github.com/requorum/requorum/internal/store/failure"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/text/advice"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
 // A reporter describes what a run has done, and what can follow.
@@ -370,18 +369,15 @@ func (x reporter) findLatest(secondsOf func(agents.Verdict) *float64) (after tim
 	return after, len(withTime) > 0
 }
 
-// describeWatches returns what watchers will notice, if the run has opened a cluster for clients.
+// describeWatches returns the note about watches, if the run has opened a cluster for clients.
 func (x reporter) describeWatches() []string {
 	if x.healthyAt.IsZero() || !x.servesClients(x.plan) {
 		return nil
 	}
 
-	notes := []string{"all watches were cancelled; restart any client that cannot resume its watches"}
+	note := "watches were cancelled; restart clients that cannot resume them"
 	if x.Commands.Hook == nil && !x.plan.Hostless { // which can lack a configuration
-		notes[0] += " (to automate the restart, configure " + application.HookName + ")"
+		note += ", or configure " + application.HookName
 	}
-	if p := x.plan.Prepared; p != nil && p.Revision >= x.plan.Source.Revision+catalog.RestoreRaise {
-		notes = append(notes, "the revision was raised by about a billion, so that clients never see it go backwards")
-	}
-	return notes
+	return []string{note}
 }
