@@ -271,7 +271,7 @@ func TestEffectOnAServingCluster(t *testing.T) {
 		"--at "+stored.ID)
 	answer := s.ask("restore dcs --replace-healthy dcs --at " + stored.ID)
 	s.put(31, 31)
-	answer().Exits(t, command.ExitOK, effect+"; and loses what was written after the plan")
+	answer().Exits(t, command.ExitOK, effect+"; and loses what was written after the plan", "which the raft log of")
 }
 
 // Users have no revision.

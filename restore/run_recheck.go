@@ -189,11 +189,16 @@ func (x recheck) refuseOvertaken(ctx context.Context) error {
 	if err := x.refuseOutdatedKeys(ctx, found); err != nil {
 		return err
 	}
-	if e := x.plan.Effect; e != nil {
-		e.Later = fmt.Sprintf("what was written after the plan, up to revision %d or more", written.Revision)
+
+	e := x.plan.Effect
+	if e != nil {
+		e.Later = fmt.Sprintf("what was written after the plan, up to revision %d or more, which %s keeps",
+			written.Revision, witness)
 		e.Summarize()
 	}
-	x.addNote("%s, and is kept", since.DescribeWrites())
+	if isInSummary := e != nil && e.Unknown == ""; !isInSummary {
+		x.addNote("%s, and is kept", since.DescribeWrites())
+	}
 	return nil
 }
 

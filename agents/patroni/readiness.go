@@ -33,7 +33,7 @@ func (b baseline) describeDemotion(missing []string) string {
 	default:
 		return ""
 	}
-	return fmt.Sprintf("Patroni may demote %s if etcd is down for more than %.0f s (retry_timeout), because %s",
+	return fmt.Sprintf("Patroni may demote %s after %.0f s (retry_timeout), because %s",
 		primary.label(), b.RetryTimeout.Seconds(), why)
 }
 
