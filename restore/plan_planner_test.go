@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -95,7 +97,24 @@ func TestRefusedBeforeTheFetch(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer listener.Close()
+	openOtherDatabase(t)
 	refused(restorer(), "is taken by process")
+}
+
+// openOtherDatabase keeps the database of another data dir open, as a parallel test can. That makes this process no
+// etcd.
+func openOtherDatabase(t *testing.T) {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "member", "snap")
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	db, err := os.Create(filepath.Join(dir, "db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { db.Close() })
 }
 
 // firstChoice returns the first command that a refusal offers, or "".

@@ -28,7 +28,7 @@ func (p *memberDirs) findOtherDir(ctx context.Context, u placeUse) string {
 		proc, ok := procs.Read(port.PID, func(proc procs.Process) bool {
 			return p.isUserOf(ctx, proc) && launch.OwnsNamedDirs(proc)
 		})
-		if !ok {
+		if !ok || proc.PID == os.Getpid() { // this program opens databases too, but is no member
 			continue
 		}
 		flags := launch.FlagsOfProcess(proc, p.configuredPath)
