@@ -83,14 +83,7 @@ func newPods(t *testing.T) (*rig, string, map[string]string) {
 	}
 	t.Cleanup(func() { l.Close() })
 	fakeProgram(t, "systemctl", "exit 1")
-	kubelet := &exec.Cmd{Path: "/bin/sleep", Args: []string{"kubelet", "600"}}
-	if err := kubelet.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = kubelet.Process.Kill()
-		_ = kubelet.Wait() // it was killed
-	})
+	startSleep(t, []string{"kubelet", "600"})
 	port := l.Addr().(*net.TCPAddr).Port
 	r.member.Service = restore.Service{StaticPod: filepath.Join(dir, "etcd.yaml")}
 	files := map[string]string{"etcd.yaml": etcdManifest, "other.yaml": clientManifest("nginx", 80),
@@ -271,23 +264,13 @@ func (r *rig) useDatabase() *exec.Cmd {
 		r.t.Fatal(err)
 	}
 	defer db.Close()
-	c := exec.Command("sleep", "600")
-	c.ExtraFiles = []*os.File{db}
-	if err := c.Start(); err != nil {
-		r.t.Fatal(err)
-	}
-	r.t.Cleanup(func() {
-		_ = c.Process.Kill()
-		_ = c.Wait() // it was killed
-	})
-	return c
+	return startSleep(r.t, []string{"sleep", "600"}, db)
 }
 
-// runAs starts a process with the name of a component, and writes a manifest for it.
-func runAs(t *testing.T, dir, component string, open ...*os.File) (pid int) {
+// startSleep runs sleep with a command line and open files, until the test ends.
+func startSleep(t *testing.T, argv []string, open ...*os.File) *exec.Cmd {
 	t.Helper()
-	seconds := fmt.Sprint("600.", os.Getpid()) // no other process has this command line
-	c := &exec.Cmd{Path: "/bin/sleep", Args: []string{component, seconds}, ExtraFiles: open}
+	c := &exec.Cmd{Path: "/bin/sleep", Args: argv, ExtraFiles: open}
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -295,6 +278,32 @@ func runAs(t *testing.T, dir, component string, open ...*os.File) (pid int) {
 		_ = c.Process.Kill()
 		_ = c.Wait() // it was killed
 	})
+
+	awaitCommandLine(t, c)
+	return c
+}
+
+// awaitCommandLine waits until a process can be found by its arguments. Start returns before Linux shows them.
+func awaitCommandLine(t *testing.T, c *exec.Cmd) {
+	t.Helper()
+	err := eventually(func() error {
+		line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", c.Process.Pid))
+		if err == nil && len(line) == 0 {
+			return fmt.Errorf("%s shows no command line", c.Path)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// runAs starts a process with the name of a component, and writes a manifest for it.
+func runAs(t *testing.T, dir, component string, open ...*os.File) (pid int) {
+	t.Helper()
+	seconds := fmt.Sprint("600.", os.Getpid()) // no other process has this command line
+	c := startSleep(t, []string{component, seconds}, open...)
+
 	text := fmt.Sprintf("kind: Pod\nspec: {containers: [{command: [%s, '%s']}]}\n", component, seconds)
 	if err := os.WriteFile(filepath.Join(dir, component+".yaml"), []byte(text), 0o640); err != nil {
 		t.Fatal(err)

@@ -197,6 +197,7 @@ func TestOnlyEtcdIsEtcd(t *testing.T) {
 	m.must(err)
 	m.must(wrapper.Start())
 	t.Cleanup(func() { _, _ = in.Close(), wrapper.Wait() })
+	awaitCommandLine(t, wrapper)
 
 	if s, _ := m.inspect(restore.Service{}); s.Flags != nil || len(s.Running) > 0 {
 		t.Errorf("the wrapper is taken for etcd: flags %+v, running %+v", s.Flags, s.Running)
