@@ -375,9 +375,9 @@ func (x reporter) describeWatches() []string {
 		return nil
 	}
 
-	note := "watches were cancelled; restart clients that cannot resume them"
+	note := "restart any client whose watches do not resume"
 	if x.Commands.Hook == nil && !x.plan.Hostless { // which can lack a configuration
-		note += ", or configure " + application.HookName
+		note += " (to automate that, configure " + application.HookName + ")"
 	}
 	return []string{note}
 }

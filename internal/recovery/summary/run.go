@@ -75,7 +75,7 @@ func (w *Writer) Findings(r restore.Report) {
 	if slices.ContainsFunc(r.Proof, func(c restore.Check) bool {
 		return c.Name == "content" && c.Status == restore.CheckOK
 	}) {
-		w.line("  ok  the restored data is verified")
+		w.line("  ok  the restored data is verified%s", describeRaise(r))
 	}
 	if r.Backup != "" {
 		w.line("  ok  took a new backup, %s", r.Backup)
@@ -93,6 +93,14 @@ func (w *Writer) Findings(r restore.Report) {
 	isSaid := r.OK || slices.Equal(r.PartlyKinds, []string{"left_out"}) && w.areGone(r.Without)
 	isRepeated := func(note string) bool { return isSaid && slices.Contains(r.Partly, note) }
 	w.Note(slices.DeleteFunc(slices.Clone(r.Notes), isRepeated)...)
+}
+
+// describeRaise returns a clause about the raised revision, which looks like damage to a person who meets it later.
+func describeRaise(r restore.Report) string {
+	if r.Bump == 0 || r.TargetRevision == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; its revision jumps to %d on purpose", r.TargetRevision)
 }
 
 // Report writes the findings and the result. The caller adds the error of a failed run.
