@@ -161,6 +161,25 @@ func TestOverwrittenKeyNeedsOneCallOnATerminal(t *testing.T) {
 	s.expectValue("/app/01", "good")
 }
 
+func TestDeletedValueIsShownOnlyIfAsked(t *testing.T) {
+	need.Programs(t, "script")
+	s := newSingleSite(t)
+	etcdtest.Put(t, s.Client(t), "/app/01", "precious")
+	s.backup()
+	etcdtest.Delete(t, s.Client(t), "/app/01")
+	const answered = "| script -qec 'requorum restore-keys dcs /app/01' /dev/null"
+
+	if shown := s.typed("echo no "+answered, command.ExitError); strings.Contains(shown, "precious") {
+		t.Errorf("the value is shown unasked:\n%s", shown)
+	}
+
+	shown := s.typed("printf 'show\\ndcs\\n' "+answered, command.ExitOK)
+	if !regexp.MustCompile(`value put back:\s+.precious.\s+Type `).MatchString(shown) {
+		t.Errorf("the value is not shown before the next question:\n%s", shown)
+	}
+	s.expectValue("/app/01", "precious")
+}
+
 func TestMissingKeyWithoutCapture(t *testing.T) {
 	s := newSingleSite(t)
 	client := s.Client(t)

@@ -52,10 +52,10 @@ value is unknown, it skips that key and exits with 3.
 
 Before it writes, it saves a safety copy, which is kept for 30 days. The output ends with the command that undoes
 the writes. After an interruption, repeat the same command.`,
-		Example: `  requorum restore-keys etcd /app/config
+		Example: `  requorum restore-keys etcd /app/db_host
   requorum restore-keys etcd --prefix /app/ --at "2h ago"
-  requorum restore-keys etcd /app/config --at "2h ago" --overwrite --yes
-  requorum restore-keys default /app/config --store /mnt/backups`,
+  requorum restore-keys etcd /app/db_host --at "2h ago" --overwrite --yes
+  requorum restore-keys default /app/db_host --store /mnt/backups`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			flagsNameKeys := len(f.Prefixes)+len(f.keys) > 0 || f.undo != ""
 			if len(args) == 1 && !flagsNameKeys && !f.all && isNoCluster(env.App, cmd, args[0]) {
@@ -88,7 +88,7 @@ the writes. After an interruption, repeat the same command.`,
 	flags.Lookup("at").Usage = "take the values from this `POINT`: a revision, a moment such as \"2h ago\", or a " +
 		"backup ID"
 	flags.BoolVar(&f.Overwrite, "overwrite", false,
-		"also put back overwritten keys (not needed for one KEY that you confirm at the prompt)")
+		"for many keys, or with --at or --yes: also put back overwritten keys")
 	flags.BoolVar(&f.Exact, "exact", false, "like --overwrite, and also delete keys that did not exist at that time")
 	flags.StringVar(&f.undo, "undo", "", "undo the restore-keys run that printed this `ID`")
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept keys from a backup of another cluster")
@@ -299,10 +299,16 @@ func (r *keysRun) confirmWrites(ctx context.Context, d writeDecision) error {
 		t.PrintNote("This changes %s in the running cluster %q.", keys, t.Cluster.Name)
 
 		var show func() error
-		if step, isOnlyWrite := r.onlyOverwrite(d); isOnlyWrite {
+		step, isOnlyWrite := r.onlyPut(d)
+		if isOnlyWrite {
 			show = func() error { return showValues(t.Err, step) }
 		}
-		confirmed, err := wiring.AskNameOrShow(ctx, t, "both values", show)
+		shown := "both values"
+		if step.After == nil {
+			shown = "the value"
+		}
+
+		confirmed, err := wiring.AskNameOrShow(ctx, t, shown, show)
 		if err != nil || !confirmed {
 			return errors.Join(err, errors.New("not confirmed: nothing was written"))
 		}

@@ -2,7 +2,6 @@ package keys
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -41,7 +40,8 @@ func (r *keysRun) show(ctx context.Context, plan keysPlan, previous *keysPlan, d
 			return err
 		}
 	}
-	if step, isOnlyWrite := r.onlyOverwrite(d); isOnlyWrite && d.action != writeAtOnce {
+	step, isOnlyWrite := r.onlyPut(d)
+	if replacesValue := isOnlyWrite && step.After != nil; replacesValue && d.action != writeAtOnce {
 		r.noteValues(step, d.action)
 	}
 
@@ -94,29 +94,37 @@ func (r *keysRun) offerPrevious(previous keysPlan) {
 	fmt.Fprintf(r.target.Err, "  %s\n", repeated)
 }
 
-// onlyOverwrite returns the step of a call that names one key, and replaces its value.
-func (r *keysRun) onlyOverwrite(d writeDecision) (_ restorekeys.Step, found bool) {
+// onlyPut returns the step of a call that names one key, and gives it a past value.
+func (r *keysRun) onlyPut(d writeDecision) (_ restorekeys.Step, found bool) {
 	if r.flags.onlyKey() == "" || len(d.writes) != 1 {
 		return restorekeys.Step{}, false
 	}
 	step := d.writes[0]
-	return step, step.Before != nil && step.After != nil
+	return step, step.Before != nil
 }
 
-// showValues prints both values of an overwritten key, for a person who has asked for them. Of long values, it prints
-// the part in which they first differ.
+// showValues prints the past value of a key, and its present one if it has any, for a person who has asked for them.
+// Of long values, it prints the part in which they first differ.
 func showValues(w io.Writer, s restorekeys.Step) error {
-	now, errNow := s.After.Value()
-	past, errPast := s.Before.Value()
-	if err := errors.Join(errNow, errPast); err != nil {
-		return fmt.Errorf("read the values: %w", err)
+	past, err := s.Before.Value()
+	if err != nil {
+		return fmt.Errorf("read the past value: %w", err)
+	}
+	if s.After == nil {
+		_, err = fmt.Fprintf(w, "  value put back:  %s\n", quoteAround(past, 0))
+		return err
+	}
+
+	now, err := s.After.Value()
+	if err != nil {
+		return fmt.Errorf("read the present value: %w", err)
 	}
 
 	common := 0
 	for common < min(len(now), len(past)) && now[common] == past[common] {
 		common++
 	}
-	_, err := fmt.Fprintf(w, "  value now:       %s\n  value put back:  %s\n", quoteAround(now, common),
+	_, err = fmt.Fprintf(w, "  value now:       %s\n  value put back:  %s\n", quoteAround(now, common),
 		quoteAround(past, common))
 	return err
 }
