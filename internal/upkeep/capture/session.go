@@ -181,7 +181,7 @@ func (s *session) accept() {
 	if s.isNew {
 		s.note.begin(s.own, s.secret, s.last, s.tag)
 	}
-	s.Log.Info("changes are captured", "meaning", "new writes are saved every "+s.Interval.String(),
+	s.Log.Info("changes are captured", "meaning", "from now on, new writes are saved every "+s.Interval.String(),
 		"member", s.member.Label(), "after", s.last, "stream", s.own.Name,
 		onscreen.Say("saving every change between backups"))
 	s.noteWatching(s.own)

@@ -38,13 +38,15 @@ func NewServeCommand(env *wiring.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve [CLUSTER]",
 		Short: "Run scheduled backups and drills, with alerts, metrics and a status page",
-		Long: `Takes backups on a schedule. With --store, or with the configuration that init writes, it also saves
-every write between them. It watches etcd, and serves a status page, metrics and a JSON API.
+		Long: `Takes backups on a schedule. It watches etcd, and serves a status page, metrics and a JSON API. With --store,
+or with the configuration that init writes, it also saves new writes every 5 seconds.
 
 After init, it needs no flags. The schedule is schedules.snapshot in the configuration file. SIGHUP reloads that file;
 if it is invalid, you get an alert, and the old settings stay.
 
 Without a configuration, give --store; --schedule sets the times. Old backups are then deleted only if you give --keep.
+
+A backup begins up to a minute after its time, to spread the load (setting: schedules.jitter).
 
 The deb and rpm packages have a systemd unit for it. Without them, start it with a unit of your own, or with a line
 like this in your crontab:

@@ -76,7 +76,7 @@ stores and keys of the first one.`,
 		"give the store's credentials and etcd's TLS files to the service or the cron job, without asking")
 	flags.BoolVar(&f.dailyCheck, "daily-check", false,
 		"enable a daily check, as root, that a restore would work, without asking")
-	flags.BoolVar(&f.cron, "cron", false, "set up for cron: start no service, and print the lines for a crontab")
+	flags.BoolVar(&f.cron, "cron", false, "schedule with cron instead of serve: print the lines for a crontab")
 	flags.StringVar(&f.sshUser, "ssh-user", "", "`USER` to log in as on the other members (default yours, then root)")
 	wiring.AddDataDir(flags, &f.dataDir)
 	f.addStatefulSet(cmd)
