@@ -88,7 +88,7 @@ the writes. After an interruption, repeat the same command.`,
 	flags.Lookup("at").Usage = "take the values from this `POINT`: a revision, a moment such as \"2h ago\", or a " +
 		"backup ID"
 	flags.BoolVar(&f.Overwrite, "overwrite", false,
-		"for many keys, or with --at or --yes: also put back overwritten keys")
+		"also put back overwritten keys (not needed if you name one key and confirm at the prompt)")
 	flags.BoolVar(&f.Exact, "exact", false, "like --overwrite, and also delete keys that did not exist at that time")
 	flags.StringVar(&f.undo, "undo", "", "undo the restore-keys run that printed this `ID`")
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept keys from a backup of another cluster")
