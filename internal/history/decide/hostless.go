@@ -13,7 +13,7 @@ func OfferDataDir(restore advice.Choice) advice.Choice {
 	return restore.With(dataDirFlag).
 		OnlyIf("the members' data is lost").
 		After("stop etcd on every member, and move any old data dir aside (DIR must be empty)").
-		Losing("any writes that requorum has not saved, even if a disk has them")
+		Losing("any writes that requorum has not saved, even those in an old data dir")
 }
 
 // OfferInit returns the choice to give a configuration without members a way to the hosts.

@@ -100,7 +100,7 @@ func describeRaise(r restore.Report) string {
 	if r.Bump == 0 || r.TargetRevision == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; its revision jumps to %d on purpose", r.TargetRevision)
+	return "; its revision jumps ahead so that clients never see it go back"
 }
 
 // Report writes the findings and the result. The caller adds the error of a failed run.
