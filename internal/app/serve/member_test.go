@@ -57,8 +57,8 @@ func newSimulatedMember(t *testing.T, every time.Duration) *simulatedMember {
 }
 
 func (m *simulatedMember) connect([]string) (*cluster.Client, error) {
-	return cluster.Dial(cluster.Options{Endpoints: []string{memberURL},
-		Dial: func(ctx context.Context, _ string) (net.Conn, error) { return m.listener.DialContext(ctx) }})
+	dial := func(ctx context.Context, _ string) (net.Conn, error) { return etcdtest.DialInMemory(ctx, m.listener) }
+	return cluster.Dial(cluster.Options{Endpoints: []string{memberURL}, Dial: dial})
 }
 
 func (m *simulatedMember) revision() int64 { return 2 + int64(time.Since(m.began)/m.every) }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/sys/clock"
 )
 
@@ -65,7 +66,7 @@ func newFakeCluster(t *testing.T) *fakeCluster {
 func (f *fakeCluster) connect() (*cluster.Client, error) {
 	names := []string{"127.0.0.1:1", "127.0.0.1:2"}
 	dial := func(ctx context.Context, name string) (net.Conn, error) {
-		return f.members[slices.Index(names, name)].listener.DialContext(ctx)
+		return etcdtest.DialInMemory(ctx, f.members[slices.Index(names, name)].listener)
 	}
 	return cluster.Dial(cluster.Options{Endpoints: names, Dial: dial})
 }
@@ -132,9 +133,12 @@ func (m *fakeMember) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveR
 ) {
 	var delay time.Duration
 	m.locked(func() { delay = m.leaseDelay })
-	if err := clock.Sleep(ctx, delay); err != nil {
-		return nil, err
+	if delay > 0 { // see etcdtest.DialInMemory about timers that fire at once
+		if err := clock.Sleep(ctx, delay); err != nil {
+			return nil, err
+		}
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.leasesFail {
