@@ -97,7 +97,7 @@ func (w *Writer) Findings(r restore.Report) {
 
 // describeRaise returns a clause about the raised revision, which looks like damage to a person who meets it later.
 func describeRaise(r restore.Report) string {
-	if r.Bump == 0 || r.TargetRevision == 0 {
+	if r.Bump == 0 {
 		return ""
 	}
 	return "; its revision jumps ahead so that clients never see it go back"
