@@ -298,16 +298,7 @@ func (r *keysRun) confirmWrites(ctx context.Context, d writeDecision) error {
 	case writeIfConfirmed:
 		t.PrintNote("This changes %s in the running cluster %q.", keys, t.Cluster.Name)
 
-		var show func() error
-		step, isOnlyWrite := r.onlyPut(d)
-		if isOnlyWrite {
-			show = func() error { return showValues(t.Err, step) }
-		}
-		shown := "both values"
-		if step.After == nil {
-			shown = "the value"
-		}
-
+		shown, show := r.offerValues(d)
 		confirmed, err := wiring.AskNameOrShow(ctx, t, shown, show)
 		if err != nil || !confirmed {
 			return errors.Join(err, errors.New("not confirmed: nothing was written"))

@@ -103,6 +103,20 @@ func (r *keysRun) onlyPut(d writeDecision) (_ restorekeys.Step, found bool) {
 	return step, step.Before != nil
 }
 
+// offerValues returns what the question offers to show, and the function that prints it. show can be nil.
+func (r *keysRun) offerValues(d writeDecision) (what string, show func() error) {
+	step, isOnlyWrite := r.onlyPut(d)
+	if !isOnlyWrite {
+		return "", nil
+	}
+
+	show = func() error { return showValues(r.target.Err, step) }
+	if step.After == nil {
+		return "the value", show
+	}
+	return "both values", show
+}
+
 // showValues prints the past value of a key, and its present one if it has any, for a person who has asked for them.
 // Of long values, it prints the part in which they first differ.
 func showValues(w io.Writer, s restorekeys.Step) error {
