@@ -46,9 +46,9 @@ if it is invalid, you get an alert, and the old settings stay.
 
 Without a configuration, give --store; --schedule sets the times. Old backups are then deleted only if you give --keep.
 
-A backup begins up to a minute after its time, to spread the load (setting: schedules.jitter).
+To spread the load, a backup starts up to a minute later than scheduled; schedules.jitter changes that limit.
 
-The deb and rpm packages have a systemd unit for it. Without them, start it with a unit of your own, or with a line
+The deb and rpm packages have a systemd unit for serve. Without them, start it with a unit of your own, or with a line
 like this in your crontab:
   @reboot cd DIR && /usr/local/bin/requorum serve [flags] 2>>serve.log
 
