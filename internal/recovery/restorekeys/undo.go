@@ -44,7 +44,7 @@ func save(ctx context.Context, f *state.Finder, client *cluster.Client, to safet
 		}
 	}
 	keys := catalog.Count(len(steps), "key")
-	result, err := to.Store(ctx, file, "state of "+keys+" before restore-keys")
+	result, err := to.Store(ctx, file, "undo data of restore-keys for "+keys)
 	if err != nil {
 		return "", err
 	}

@@ -64,6 +64,8 @@ type listed struct {
 
 	SavedFor   string    `json:"saved_for,omitempty"` // why a command saved this import
 	SavedUntil time.Time `json:"saved_until,omitzero"`
+
+	isOfOldLine bool // set by markOldLines
 }
 
 // drilledBy is what a drill found about a backup.
@@ -111,6 +113,7 @@ func runList(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
 	}
 
 	early.joinBackups(rows)
+	markOldLines(rows)
 	layout := listLayout{hasClusters: len(targets) > 1, isBrief: a.IsBriefScreen()}
 	if err := a.Table(listTable(rows, layout, time.Now())); err != nil {
 		return err

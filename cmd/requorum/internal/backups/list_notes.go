@@ -17,14 +17,7 @@ import (
 // explainNotes prints the meaning of the words in the column NOTES.
 func explainNotes(a *cli.App, rows []listed) {
 	explainExpiring(a, rows)
-
-	old := findOldLines(rows)
-	if slices.ContainsFunc(rows, func(r listed) bool { return old[r.Line] }) {
-		a.PrintNote(`"old history": from before the last restore or rebuild, and still restorable`)
-		if slices.ContainsFunc(rows, func(r listed) bool { return r.Current && r.Revision >= catalog.RestoreRaise }) {
-			a.PrintNote("the revisions jump, because a restore raises the revision by about a billion")
-		}
-	}
+	explainOldLines(a, rows)
 
 	for _, r := range rows {
 		if r.SavedFor == "" {
@@ -35,6 +28,25 @@ func explainNotes(a *cli.App, rows []listed) {
 			end = ", kept until " + r.SavedUntil.Format("Jan 2")
 		}
 		a.PrintNote("%s is a safety copy: %s%s", r.ID, safetext.Line(r.SavedFor), end)
+	}
+}
+
+// explainOldLines prints why the revisions of the table do not continue each other.
+func explainOldLines(a *cli.App, rows []listed) {
+	if !slices.ContainsFunc(rows, func(r listed) bool { return r.isOfOldLine }) {
+		return
+	}
+
+	if !a.IsBriefScreen() {
+		a.PrintNote(`"old history": from before the last restore or rebuild, and still restorable`)
+	}
+
+	isRaised := func(r listed) bool { return r.Current && r.Revision >= catalog.RestoreRaise }
+	switch {
+	case slices.ContainsFunc(rows, isRaised):
+		a.PrintNote("The revision jumps by about a billion because of a restore; that is normal.")
+	case a.IsBriefScreen():
+		a.PrintNote("etcd was restored or rebuilt between these backups; -v marks the earlier ones")
 	}
 }
 
@@ -80,8 +92,7 @@ func noteLines(a *cli.App, rows []listed) {
 		}
 	}
 
-	old := findOldLines(rows)
-	competes := func(r listed) bool { return !r.Current && !r.Imported && !old[r.Line] }
+	competes := func(r listed) bool { return !r.Current && !r.Imported && !r.isOfOldLine }
 	isWanted := a.IsDetailed() || slices.ContainsFunc(rows, competes)
 	if len(newest) < 2 || !isWanted {
 		return

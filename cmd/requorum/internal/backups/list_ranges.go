@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
@@ -107,7 +108,8 @@ func rangeTable(ranges catalog.Ranges, isBrief bool) (header []string, table [][
 	return []string{"CLUSTER", "LINE", "STATE", "REVISIONS", "FROM", "UNTIL"}[first:], table
 }
 
-// noteRanges prints the times and revisions that can be restored.
+// noteRanges prints the times and revisions that can be restored. A screen gets only the times, because the
+// revisions can reach further back.
 func noteRanges(ctx context.Context, t *wiring.Target, repo *repository.Repository, snaps []catalog.Snapshot,
 	early earlyLines) {
 	a := t.App
@@ -123,30 +125,56 @@ func noteRanges(ctx context.Context, t *wiring.Target, repo *repository.Reposito
 
 	isInexact := func(r catalog.Range) bool { return r.State != catalog.RangeExact }
 	exact := slices.DeleteFunc(slices.Clone(ranges), isInexact)
-	shown := exact[max(0, len(exact)-summaryRanges):]
-
-	a.PrintNote("with restore --at, you can also go back to:")
-	for _, r := range shown {
-		r.Until = wiring.QueueOf(t).SeenUntil(catalog.Moment{Time: r.Until, Revision: r.Last})
-		a.PrintNote("  %s", describeRange(a, r))
+	queue := wiring.QueueOf(t)
+	for i, r := range exact {
+		exact[i].Until = queue.SeenUntil(catalog.Moment{Time: r.Until, Revision: r.Last})
 	}
-	if len(shown) < len(ranges) {
+
+	describe := describeNewestRanges
+	if a.IsBriefScreen() {
+		describe = describeNewestTimes
+	}
+	texts := describe(exact, cli.Now())
+	if len(texts) > 0 {
+		a.PrintNote("Besides these backups, restore --at can go back to:\n  %s", strings.Join(texts, "\n  "))
+	}
+	if len(ranges) > summaryRanges || len(exact) < len(ranges) {
 		a.PrintNote("--ranges shows the earlier revisions, and the gaps")
 	}
 }
 
-// describeRange returns the revisions of a range, and its times if it has a duration. A screen then gets only the
-// times, because the revisions can reach further back.
-func describeRange(a *cli.App, r catalog.Range) string {
-	revisions := fmt.Sprintf("any revision from %d to %d", r.First, r.Last)
-	if r.From.IsZero() || !r.From.Before(r.Until) {
-		return revisions
+// describeNewestRanges returns the revisions of the newest ranges, and the times of those that have a duration.
+func describeNewestRanges(ranges catalog.Ranges, now time.Time) (texts []string) {
+	for _, r := range newestRanges(ranges) {
+		text := fmt.Sprintf("any revision from %d to %d", r.First, r.Last)
+		if !lacksDuration(r) {
+			text = describeTimes(r, now) + ",\n    or " + text
+		}
+		texts = append(texts, text)
 	}
+	return texts
+}
 
-	now := cli.Now()
-	times := fmt.Sprintf("any time from %s to %s", summary.Moment(r.From, now), summary.Moment(r.Until, now))
-	if a.IsBriefScreen() {
-		return times
+// describeNewestTimes returns the times of the newest ranges that have a duration. The last text has the age of its
+// end, which shows whether new writes are still saved.
+func describeNewestTimes(ranges catalog.Ranges, now time.Time) (texts []string) {
+	shown := newestRanges(slices.DeleteFunc(slices.Clone(ranges), lacksDuration))
+	for i, r := range shown {
+		text := describeTimes(r, now)
+		if i == len(shown)-1 {
+			text += " (" + summary.Ago(r.Until, now) + ")"
+		}
+		texts = append(texts, text)
 	}
-	return times + ",\n    or " + revisions
+	return texts
+}
+
+func newestRanges(ranges catalog.Ranges) catalog.Ranges {
+	return ranges[max(0, len(ranges)-summaryRanges):]
+}
+
+func lacksDuration(r catalog.Range) bool { return r.From.IsZero() || !r.From.Before(r.Until) }
+
+func describeTimes(r catalog.Range, now time.Time) string {
+	return fmt.Sprintf("any time from %s to %s", summary.Moment(r.From, now), summary.Moment(r.Until, now))
 }

@@ -14,17 +14,19 @@ import (
 // shortTime is the format of a time where a table lacks room.
 const shortTime = "Jan 2 15:04:05Z07:00"
 
+// safetyCopy marks the keys that a command has saved before it changed them.
+const safetyCopy = "safety copy"
+
 // A listLayout decides which columns a table of backups has.
 type listLayout struct {
 	hasClusters bool // there are several
-	isBrief     bool // the sizes and the year can give way to the notes
+	isBrief     bool // notes that need no action are left out, and the sizes and the year can give way to the others
 }
 
 // listTable returns the backups as a table for a terminal of 80 columns. A column without information is left out.
 func listTable(rows []listed, layout listLayout, now time.Time) (header []string, table [][]string) {
 	any := func(is func(listed) bool) bool { return slices.ContainsFunc(rows, is) }
-	old := findOldLines(rows)
-	notes := func(r listed) string { return backupNotes(r, rows, old) }
+	notes := func(r listed) string { return backupNotes(r, rows, layout) }
 	hasNotes := any(func(r listed) bool { return notes(r) != "" })
 	hasDrills := any(func(r listed) bool { return r.Drill != nil })
 	hasVerdicts := any(func(r listed) bool { return r.VerifiedAt != nil || r.Failed })
@@ -43,10 +45,13 @@ func listTable(rows []listed, layout listLayout, now time.Time) (header []string
 		{"ID", true, func(r listed) string { return r.ID }},
 		{"TIME", true, func(r listed) string { return r.Time.Format(timeFormat) }},
 		{"REVISION", true, func(r listed) string {
-			if r.SavedFor != "" { // a copy of single keys has revisions of its own
-				return "-"
+			switch {
+			case r.SavedFor == "":
+				return strconv.FormatInt(r.Revision, 10)
+			case layout.isBrief:
+				return safetyCopy
 			}
-			return strconv.FormatInt(r.Revision, 10)
+			return "-" // a copy of single keys has revisions of its own
 		}},
 		{"STORED", !lacksRoom, func(r listed) string { return catalog.Size(r.StoredBytes) }},
 		{"VERIFIED", hasVerdicts || !layout.isBrief, func(r listed) string { return verdict(now, r.VerifiedAt, r.Failed) }},
@@ -81,8 +86,8 @@ func verdict(now time.Time, at *time.Time, failed bool) string {
 	return cli.AgeOf(now, *at) + " ago"
 }
 
-// findOldLines returns the lines whose backups were all taken before those of their cluster's current line.
-func findOldLines(rows []listed) map[string]bool {
+// markOldLines marks the rows of each line whose backups were all taken before those of its cluster's current line.
+func markOldLines(rows []listed) {
 	begun := map[string]time.Time{} // by cluster
 	for _, r := range slices.Backward(rows) {
 		if r.Current {
@@ -94,11 +99,14 @@ func findOldLines(rows []listed) map[string]bool {
 	for _, r := range rows { // the newest backup of a line decides
 		old[r.Line] = !r.Current && !r.Imported && !r.Time.After(begun[r.Cluster])
 	}
-	return old
+
+	for i, r := range rows {
+		rows[i].isOfOldLine = old[r.Line]
+	}
 }
 
 // backupNotes returns what is special about a backup among others.
-func backupNotes(r listed, all []listed, oldLines map[string]bool) string {
+func backupNotes(r listed, all []listed, layout listLayout) string {
 	var notes []string
 	if r.Protected {
 		notes = append(notes, "kept")
@@ -111,11 +119,13 @@ func backupNotes(r listed, all []listed, oldLines map[string]bool) string {
 	}
 	switch {
 	case r.SavedFor != "":
-		notes = append(notes, "safety copy")
+		if !layout.isBrief { // a screen has it in place of the revision
+			notes = append(notes, safetyCopy)
+		}
 	case r.Imported:
 		notes = append(notes, "import")
-	case oldLines[r.Line]:
-		if r.DeleteAt == nil { // both notes would not fit
+	case r.isOfOldLine:
+		if !layout.isBrief {
 			notes = append(notes, "old history")
 		}
 	case !r.Current && differ(func(other listed) bool { return other.Cluster != r.Cluster || other.Line == r.Line }):
@@ -152,7 +162,7 @@ func commonFacts(a *cli.App, rows []listed) string {
 
 	text := catalog.Count(len(rows)-saved, "backup")
 	if saved > 0 {
-		text += " and " + catalog.Count(saved, "safety copy")
+		text += " and " + catalog.Count(saved, safetyCopy)
 	}
 	text += " of " + strings.Join(clusters, ", ") + describePlace(a, stores)
 	switch {

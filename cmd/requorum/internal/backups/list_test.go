@@ -1,11 +1,13 @@
 package backups
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // The list of a cluster that was restored, verified and drilled fits a terminal of 80 columns.
@@ -18,8 +20,10 @@ func TestListFits(t *testing.T) {
 	drilled.Drill = &drilledBy{Time: now.Add(-100 * time.Hour)}
 	marked := row
 	marked.DeleteAt = &now
+	saved := row
+	saved.SavedFor = "undo data of restore-keys for 1 key"
 	for name, rows := range map[string][]listed{"drilled": {row, drilled}, "marked": {row, marked},
-		"both": {drilled, marked}} {
+		"both": {drilled, marked}, "saved": {drilled, saved}, "all": {drilled, marked, saved}} {
 		var out strings.Builder
 		a := &cli.App{Streams: cli.Streams{Out: &out}}
 		header, table := listTable(rows, listLayout{isBrief: true}, now)
@@ -36,5 +40,48 @@ func TestListFits(t *testing.T) {
 	const want = "2 backups of payments in stores main and offsite, encrypted"
 	if got := commonFacts(&cli.App{}, []listed{row, row}); got != want {
 		t.Errorf("in common: %q, want %q", got, want)
+	}
+}
+
+// A restore and a safety copy need no action, so the table on a screen keeps its columns. A pipe gets their notes.
+func TestListAfterRestore(t *testing.T) {
+	now := time.Date(2026, 12, 18, 15, 10, 0, 0, time.UTC)
+	rows := []listed{
+		{ID: "b1", Line: "old", Revision: 6, Time: now.Add(-time.Hour), Drill: &drilledBy{Time: now, OK: true}},
+		{ID: "b2", Line: "new", Revision: 1_000_000_009, Time: now, Current: true},
+		{ID: "b3", Line: "saved", Time: now, Imported: true, SavedFor: "undo data of restore-keys for 1 key"},
+	}
+	markOldLines(rows)
+
+	before, _ := listTable(rows[:1], listLayout{isBrief: true}, now)
+	after, table := listTable(rows, listLayout{isBrief: true}, now)
+	if !slices.Equal(before, after) || !slices.Contains(table[2], safetyCopy) {
+		t.Errorf("a screen had the columns %v, and now has %v: %q", before, after, table)
+	}
+
+	header, table := listTable(rows, listLayout{}, now)
+	for i, want := range []string{"old history", "", safetyCopy} {
+		if got := table[i][len(header)-1]; got != want {
+			t.Errorf("a pipe has the note %q for %s, want %q", got, rows[i].ID, want)
+		}
+	}
+}
+
+// A restore and its rollback leave ranges without a duration, which must not hide the earlier one from a screen.
+func TestScreenShowsTheRangesWithTimes(t *testing.T) {
+	now := time.Date(2026, 12, 18, 15, 10, 0, 0, time.UTC)
+	instant := catalog.Range{From: now, Until: now}
+	ranges := catalog.Ranges{
+		{From: now.Add(-2 * time.Hour), Until: now.Add(-time.Hour)},
+		{From: now.Add(-time.Hour), Until: now.Add(-8 * time.Second)},
+		instant, instant,
+	}
+
+	want := []string{
+		"any time from 13:10:00 UTC to 14:10:00 UTC",
+		"any time from 14:10:00 UTC to 15:09:52 UTC (8 seconds ago)",
+	}
+	if got := describeNewestTimes(ranges, now); !slices.Equal(got, want) {
+		t.Errorf("a screen shows %q, want %q", got, want)
 	}
 }
