@@ -67,6 +67,6 @@ type extraReason string
 
 const (
 	onRequest  extraReason = "it was requested"
-	forCapture extraReason = "serve needs a backup of its own as the base for saving new writes"
+	forCapture extraReason = "this backup is the starting point for saving new writes"
 	forMembers extraReason = "the newest backup does not have the present members"
 )

@@ -37,7 +37,7 @@ func (l plainLog) Handle(_ context.Context, r slog.Record) error {
 	var quoted []error
 	r.Attrs(func(a slog.Attr) bool {
 		switch value := a.Value.Any().(type) {
-		case onscreen.Words:
+		case onscreen.Words, onscreen.Message:
 			return true
 		case failure.Note:
 			quoted = append(quoted, value.Err)

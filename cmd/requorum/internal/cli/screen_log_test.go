@@ -31,9 +31,11 @@ func TestBriefLogKeepsResultsAndWarnings(t *testing.T) {
 	(&StageLog{Log: log}).Done("upload", "")
 	log.Info("run starts", onscreen.Hide())
 	log.Info("run is done", "backup", "b1", "attempt", 1, onscreen.Say("stored b1"))
+	log.Info("changes are captured", onscreen.Reword("changes are captured from now on"))
 	log.Warn("it is empty", "attempt", 2, onscreen.Hide())
 
 	want := regexp.MustCompile(`^\S+ level=INFO msg="run is done" cluster=dcs backup=b1\n` +
+		`\S+ level=INFO msg="changes are captured from now on" cluster=dcs\n` +
 		`\S+ level=WARN msg="it is empty" cluster=dcs attempt=2\n$`)
 	if !want.MatchString(text.String()) {
 		t.Errorf("the log has:\n%s", &text)
@@ -48,7 +50,7 @@ func TestOnlyAScreenShowsItsWords(t *testing.T) {
 		slog.NewTextHandler(&forPrograms, nil),
 	} {
 		log := slog.New(handler).With("cluster", "dcs")
-		log.Info("run starts", onscreen.Hide())
+		log.Info("run starts", onscreen.Hide(), onscreen.Reword("it begins"))
 		log.Warn("run is left out", onscreen.Say("the %s is left out", "drill"), "reason", "held")
 	}
 

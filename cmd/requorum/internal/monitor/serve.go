@@ -38,11 +38,12 @@ func NewServeCommand(env *wiring.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve [CLUSTER]",
 		Short: "Run scheduled backups and drills, with alerts, metrics and a status page",
-		Long: `Takes backups on a schedule. It watches etcd, and serves a status page, metrics and a JSON API. With --store,
-or with the configuration that init writes, it also saves new writes every 5 seconds.
+		Long: `Takes backups on a schedule, and saves new writes in between. It also watches etcd, and serves a status page,
+metrics and a JSON API.
 
-After init, it needs no flags. The schedule is schedules.snapshot in the configuration file. SIGHUP reloads that file;
-if it is invalid, you get an alert, and the old settings stay.
+After init, it needs no flags. In the configuration file, "schedules" says when it backs up and rehearses a restore,
+"retention" which backups it keeps, and "capture" how often it saves new writes. SIGHUP reloads the file; if it is
+invalid, you get an alert, and the old settings stay.
 
 Without a configuration, give --store; --schedule sets the times. Old backups are then deleted only if you give --keep.
 
