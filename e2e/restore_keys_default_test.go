@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/internal/etcdtest/need"
@@ -70,6 +72,16 @@ func TestMissingKeyGetsItsLastValue(t *testing.T) {
 	putBack("/old")
 	s.expectValue("/old", "compacted")
 	putBack("/never").Exits(t, command.ExitOK, "nothing to write")
+
+	lease, err := client.Grant(t.Context(), 600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := client.Put(t.Context(), "/lock", "held", clientv3.WithLease(lease.ID)); err != nil {
+		t.Fatal(err)
+	}
+	etcdtest.Delete(t, client, "/lock")
+	mustLack(t, putBack("/lock").Exits(t, command.ExitOK, "(leased)"), "will get", "another state")
 }
 
 // Whatever the newest backup has of an overwritten key, the first offer puts its previous value back.
@@ -148,17 +160,73 @@ func TestOverwrittenKeyNeedsOneCallOnATerminal(t *testing.T) {
 	etcdtest.Put(t, s.Client(t), "/app/01", "oops")
 	const answered = "| script -qec 'requorum restore-keys dcs /app/01' /dev/null"
 
+	s.startOnTerminal("restore-keys /app/01 --plan").Wait(t).Exits(t, command.ExitOK, "would write 1 key")
 	if shown := s.typed("printf 'no\\nno\\nno\\n' "+answered, command.ExitError); strings.Contains(shown, "oops") {
 		t.Errorf("a value is shown unasked:\n%s", shown)
 	}
 	shown := s.typed("printf 'show\\nno\\n' "+answered, command.ExitError)
-	if !regexp.MustCompile(`now:\s+.oops.\s+value put back:\s+.good.\s+Type `).MatchString(shown) {
+	if !regexp.MustCompile(`now:\s+.oops.\s+value to restore:\s+.good.\s+Type `).MatchString(shown) {
 		t.Errorf("the values are not shown before the next question:\n%s", shown)
 	}
 	s.expectValue("/app/01", "oops")
 
 	s.typed("echo dcs "+answered, command.ExitOK)
 	s.expectValue("/app/01", "good")
+}
+
+func TestOnlyTheQuestionReplacesOverwrite(t *testing.T) {
+	need.Programs(t, "script")
+	s := newSingleSite(t)
+	etcdtest.Put(t, s.Client(t), "/app/01", "good")
+	s.backup()
+	etcdtest.Put(t, s.Client(t), "/app/01", "bad")
+	etcdtest.Put(t, s.Client(t), "/app/01", "worse")
+
+	plan := s.startOnTerminal("restore-keys /app/01 --at 2 --plan").Wait(t)
+	plan.Exits(t, command.ExitOK, "would write 1 key")
+	s.run("restore-keys", "dcs", "/app/01", "--at", "2", "--plan").Exits(t, command.ExitOK, "nothing to write")
+
+	for _, c := range []struct{ args, want string }{
+		{"/app/01 --yes", "worse"}, {"--prefix /app/", "worse"}, {"/app/01", "good"},
+	} {
+		s.typed("echo dcs | script -qec 'requorum restore-keys dcs --at 2 "+c.args+"' /dev/null", command.ExitOK)
+		s.expectValue("/app/01", c.want)
+	}
+}
+
+// The question names the cluster, so only a call that skips it must do that.
+func TestRestoreKeysNeedsNoNameIfItAsks(t *testing.T) {
+	need.Programs(t, "script")
+	s := newSingleSite(t)
+	s.backup()
+	etcdtest.Put(t, s.Client(t), "/app/01", "good")
+	onTerminal := func(args string, code int) string {
+		return s.typed("echo dcs | script -qec 'requorum restore-keys "+args+"' /dev/null", code)
+	}
+
+	for _, source := range []string{"", " --store store --identity-file age.key --allow-tmpfs-spool --endpoints " +
+		s.endpoints[0]} {
+		etcdtest.Delete(t, s.Client(t), "/app/01")
+		if shown := onTerminal("/app/01 --yes"+source, command.ExitUsage); !strings.Contains(shown, "CLUSTER is missing") {
+			t.Errorf("--yes needs no name:\n%s", shown)
+		}
+		if shown := onTerminal(source, command.ExitUsage); !strings.Contains(shown, "KEY is missing") {
+			t.Errorf("the missing key is not named:\n%s", shown)
+		}
+
+		isByFlags := source != ""
+		if shown := onTerminal("/app/01"+source, command.ExitOK); strings.Contains(shown, s.endpoints[0]+".") != isByFlags {
+			t.Errorf("the question names the address only if flags have chosen it:\n%s", shown)
+		}
+		s.expectValue("/app/01", "good")
+	}
+
+	// Among several clusters, the one called default is as likely the wrong one.
+	byFlags := " --store store --allow-tmpfs-spool --endpoints " + s.endpoints[0]
+	s.typed("requorum backup default --unencrypted"+byFlags, command.ExitOK)
+	if shown := onTerminal("/app/01"+byFlags, command.ExitUsage); !strings.Contains(shown, "CLUSTER is missing") {
+		t.Errorf("a cluster is guessed:\n%s", shown)
+	}
 }
 
 func TestDeletedValueIsShownOnlyIfAsked(t *testing.T) {
@@ -174,7 +242,7 @@ func TestDeletedValueIsShownOnlyIfAsked(t *testing.T) {
 	}
 
 	shown := s.typed("printf 'show\\ndcs\\n' "+answered, command.ExitOK)
-	if !regexp.MustCompile(`value put back:\s+.precious.\s+Type `).MatchString(shown) {
+	if !regexp.MustCompile(`value to restore:\s+.precious.\s+Type `).MatchString(shown) {
 		t.Errorf("the value is not shown before the next question:\n%s", shown)
 	}
 	s.expectValue("/app/01", "precious")

@@ -8,8 +8,8 @@ import (
 
 const shortHelp = `etcd is down? requorum repair
 
-Backs up etcd, and restores it to any point in time. Afterwards it checks that
-Patroni and Kubernetes work again.
+Backs up etcd, and restores it to any point in time. If you run Patroni or
+Kubernetes, it also checks that they work after a restore.
 
 Usage:
   requorum COMMAND [CLUSTER] [flags]
@@ -30,15 +30,14 @@ Every day:
 To begin:
   demo          Watch a backup, a disaster and a restore on this machine
   init          Write the configuration, and take the first backup
-  serve         Take backups on a schedule, by default every hour
+  serve         Take a backup every hour, and save new writes every 5 seconds
 
 Without a configuration, give --store DIR or --store s3://BUCKET:
   requorum backup --store DIR --endpoints HOST:2379
   requorum restore --store DIR --data-dir /var/lib/etcd
-  requorum restore-keys default KEY --store DIR --endpoints HOST:2379
+  requorum restore-keys KEY --store DIR --endpoints HOST:2379
 
-CLUSTER is a name for your cluster, as "requorum list" shows it. That name is
-"etcd" if you ran init, or "default" if you work without a configuration.
+CLUSTER is your cluster's name; "requorum list" shows it.
 Add --plan to change nothing, -v for every step, or -o json for scripts.
 
 More:

@@ -40,6 +40,8 @@ type Request struct {
 	Scopes     []string // the directories of the configured Patroni scopes, each with its last slash
 	Kubernetes []string // the prefixes of API servers
 	Quota      int64    // in bytes, of members that do not report theirs; 0 if unknown
+	// HasDefaultEndpoint means that no one has named the endpoints, so the etcd there can be another cluster.
+	HasDefaultEndpoint bool
 
 	OtherCluster, IgnoreQuota bool // the answers to refusals
 }

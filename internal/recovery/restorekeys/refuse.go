@@ -40,10 +40,26 @@ func refuseForeign(ctx context.Context, f *state.Finder, client *cluster.Client,
 		}
 	}
 	h := identity.History{Backups: f.Backups, Lines: f.Lines, Snaps: f.Snaps}
-	if found := h.FindForeign(ctx, e, r.Point.Line); found != nil {
+	switch found := h.FindForeign(ctx, e, r.Point.Line); {
+	case found == nil:
+		return nil
+	case r.HasDefaultEndpoint && found.Backup == "": // else the store also has backups of this etcd
+		return refuseLocalEtcd(*found, r.Cluster)
+	default:
 		return found.Refusal(r.Cluster)
 	}
-	return nil
+}
+
+// refuseLocalEtcd returns the refusal for a call without --endpoints. There the data is probably right, and the etcd is
+// the wrong one.
+func refuseLocalEtcd(found identity.Finding, name string) agents.Refusal {
+	return agents.Refusal{
+		What: fmt.Sprintf("the etcd on this machine is not cluster %s: %s", name, found.What),
+		Risk: "it would get the keys of another cluster",
+	}.Offering(
+		advice.Repeat(advice.Flag{Name: "--endpoints", Value: "URL"}).OnlyIf(name+" runs elsewhere, at URL"),
+		advice.Repeat(advice.Switch("--other-cluster")).OnlyIf("the etcd on this machine is meant to get these keys").
+			Losing("the data that it replaces"))
 }
 
 // refuseDiverged returns an error if members are of different clusters, or have other data at the same raft index. Each

@@ -33,6 +33,7 @@ type Step struct {
 	keydiff.Difference        // from the past state to the running cluster
 	Skip               string // why the key stays as it is; empty if it is written
 	Uncertain          bool   // the only reason is [Rules.Uncertain], or a change before an undo
+	IsOwned            bool   // the reason is a lease or [Rules.Protected], so another past state would not help
 }
 
 // Action returns what the step does if it is not skipped: create, overwrite or delete.
@@ -54,11 +55,13 @@ func (r Rules) Decide(d keydiff.Difference) Step {
 	case r.Untouched[d.Key()]:
 		s.Skip = ""
 	case d.Before != nil && d.Before.Lease != 0, d.After != nil && d.After.Lease != 0:
-		s.Skip = "leased"
+		s.Skip, s.IsOwned = "leased", true
 	case r.Untouched != nil && !r.Overwrite && !r.Exact:
 		s.Skip, s.Uncertain = "changed since restore-keys: --exact undoes that, too", true
 		return s
-	case s.Skip != "", d.After == nil:
+	case s.Skip != "":
+		s.IsOwned = true
+	case d.After == nil:
 	case d.Before == nil && !r.Exact:
 		s.Skip = "newer: --exact deletes it"
 	case d.Before != nil && !r.Exact && !r.Overwrite:

@@ -16,11 +16,16 @@ import (
 var notAName = regexp.MustCompile(`[/: @]|^(latest|\d+|[bd][0-9a-z]{11})$`)
 
 // ImplyCluster lets the caller of a command leave out its first argument, CLUSTER, if only one is configured. Beside
-// --store, the command gets an empty name, and gives that a meaning itself.
+// --store, the command gets an empty name, and gives that a meaning itself. A command that has the flag --yes writes,
+// so it needs the name unless it asks for it.
 func (a *App) ImplyCluster(cmd *cobra.Command) {
 	validate, run := cmd.Args, cmd.RunE
 	var implied []string
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if skipsQuestion(a, cmd) {
+			return validate(cmd, args)
+		}
+
 		isByFlags := a.HasSourceFlags(cmd)
 		mayBeNamed := len(args) == 0 || !notAName.MatchString(args[0])
 		if mayBeNamed && validate(cmd, args) == nil {
@@ -50,6 +55,15 @@ func (a *App) ImplyCluster(cmd *cobra.Command) {
 		}
 		return run(cmd, slices.Concat(implied, args))
 	}
+}
+
+// skipsQuestion reports whether a command that asks before it writes will not ask, or cannot.
+func skipsQuestion(a *App, cmd *cobra.Command) bool {
+	isConfirmed, err := cmd.Flags().GetBool("yes")
+	if hasQuestion := err == nil; !hasQuestion {
+		return false
+	}
+	return isConfirmed || !IsTerminal(a.In)
 }
 
 // ClusterNames returns the clusters of the configuration, or those in the stores that replace it.

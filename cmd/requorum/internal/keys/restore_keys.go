@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -29,33 +30,34 @@ type RestoreKeysFlags struct {
 	Prefixes, keys   []string
 	At, undo         string
 	all, dryRun, Yes bool
+	hasTerminal      bool
 	again            []advice.Flag // the given flags that an undo needs, too
 }
 
 func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
-	var f RestoreKeysFlags
+	f := RestoreKeysFlags{from: wiring.SourceFlags{Restores: true}}
 	var isPrefix bool
 	cmd := &cobra.Command{
-		Use:        "restore-keys CLUSTER [KEY]",
+		Use:        "restore-keys [CLUSTER] [KEY]",
 		SuggestFor: []string{"undelete"},
 		Short:      "Put deleted or overwritten keys back into the running cluster",
 		Long: `Puts keys back into the running cluster.
 
 To put back one key, just name it. After you confirm, it gets the value that it had before it was deleted or
-overwritten.
+overwritten. For an older value, add --at.
 
-For many keys, or in a script, give --at with a time before the mistake. The deleted keys then get their values of that
-time. With --overwrite, the overwritten keys do, too.
+To put back many keys, give --prefix and --at. The deleted ones come back; add --overwrite for the changed ones, too.
 
-It always skips keys with a lease, and Patroni's keys (except "config"). If a key changes during the run, or its old
-value is unknown, it skips that key and exits with 3.
+It skips keys that have a lease, and Patroni's keys (except "config").
 
 Before it writes, it saves a safety copy, which is kept for 30 days. The output ends with the command that undoes
-the writes. After an interruption, repeat the same command.`,
-		Example: `  requorum restore-keys etcd /app/db_host
-  requorum restore-keys etcd --prefix /app/ --at "2h ago"
-  requorum restore-keys etcd /app/db_host --at "2h ago" --overwrite --yes
-  requorum restore-keys default /app/db_host --store /mnt/backups`,
+the writes. After an interruption, repeat the same command.
+
+Exit code 3 means that a key was left out, because it changed during the run or its old value is unknown.`,
+		Example: `  requorum restore-keys /app/db_host
+  requorum restore-keys /app/db_host --store /mnt/backups
+  requorum restore-keys --prefix /app/ --at "2h ago"
+  requorum restore-keys prod /app/db_host --at "2h ago" --overwrite --yes`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			flagsNameKeys := len(f.Prefixes)+len(f.keys) > 0 || f.undo != ""
 			if len(args) == 1 && !flagsNameKeys && !f.all && isNoCluster(env.App, cmd, args[0]) {
@@ -82,7 +84,7 @@ the writes. After an interruption, repeat the same command.`,
 	flags.StringArrayVar(&f.Prefixes, "prefix", nil,
 		"all keys that begin with `PREFIX`; may be repeated")
 	cli.AddKeyIsPrefix(cmd, &isPrefix)
-	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
+	flags.StringArrayVar(&f.keys, "key", nil, "an etcd `KEY` to put back; may be repeated")
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
 	wiring.AddAt(cmd, &f.At)
 	flags.Lookup("at").Usage = "take the values from this `POINT`: a revision, a moment such as \"2h ago\", or a " +
@@ -94,13 +96,17 @@ the writes. After an interruption, repeat the same command.`,
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept keys from a backup of another cluster")
 	flags.BoolVar(&f.IgnoreQuota, "ignore-quota", false, "write the keys even if they could fill etcd's quota")
 	cli.AddPlan(cmd, &f.dryRun, "only show what would be written")
-	flags.BoolVarP(&f.Yes, "yes", "y", false, "for a script: do not ask")
+	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask; requires the CLUSTER argument")
 	f.from.AddCluster(cmd)
 	return cmd
 }
 
-// isNoCluster reports whether there are clusters, and an argument is not the name of one.
+// isNoCluster reports whether there are clusters, and an argument is not the name of one. An implied name can be empty.
 func isNoCluster(a *cli.App, cmd *cobra.Command, arg string) bool {
+	if arg == "" {
+		return false
+	}
+
 	names, _ := a.ClusterNames(cmd) // the command reports a store that fails
 	return len(names) > 0 && !slices.Contains(names, arg)
 }
@@ -119,7 +125,8 @@ func RunRestoreKeys(ctx context.Context, env *wiring.Env, f RestoreKeysFlags, na
 	if err := f.validate(); err != nil {
 		return err
 	}
-	if f.mayAsk() && !cli.IsTerminal(env.In) {
+	f.hasTerminal = cli.IsTerminal(env.In)
+	if f.mayAsk() && !f.hasTerminal {
 		return cli.NeedsYes("there is no terminal to ask on, so give --yes; --plan shows what would be written")
 	}
 
@@ -201,6 +208,8 @@ func (r *keysRun) compare(ctx context.Context, point state.Point) (keysPlan, err
 
 	request := r.flags.Request
 	request.Point, request.Undo = point, source == fromSavedKeys
+	request.Overwrite = request.Overwrite || r.flags.proposesNamedValue()
+	request.HasDefaultEndpoint = r.target.HasDefaultEndpoint
 	request.Ranges = restorekeys.Ranges(r.flags.Prefixes, r.flags.keys)
 	request.Cluster, request.Quota = configured.Name, int64(configured.Thresholds.Quota)
 	request.Kubernetes, request.Scopes = configured.KubernetesPrefixes(), configured.Scopes()
@@ -296,7 +305,11 @@ func (r *keysRun) confirmWrites(ctx context.Context, d writeDecision) error {
 	case showOnly:
 		t.PrintNote("would write %s", keys)
 	case writeIfConfirmed:
-		t.PrintNote("This changes %s in the running cluster %q.", keys, t.Cluster.Name)
+		where := ""
+		if t.IsByFlags() { // the name is only that of the backups
+			where = " at " + strings.Join(r.client.Endpoints(), ", ")
+		}
+		t.PrintNote("This changes %s in the running cluster %q%s.", keys, t.Cluster.Name, where)
 
 		shown, show := r.offerValues(d)
 		confirmed, err := wiring.AskNameOrShow(ctx, t, shown, show)

@@ -31,6 +31,9 @@ func (f RestoreKeysFlags) validate() error {
 // mayAsk reports whether a person has to confirm writes.
 func (f RestoreKeysFlags) mayAsk() bool { return !f.Yes && !f.dryRun }
 
+// isForPerson reports whether a call asks before it writes, or would ask without --plan.
+func (f RestoreKeysFlags) isForPerson() bool { return f.hasTerminal && !f.Yes }
+
 // resets reports whether keys that exist get their past values, too.
 func (f RestoreKeysFlags) resets() bool { return f.Overwrite || f.Exact }
 
@@ -101,7 +104,13 @@ func (f RestoreKeysFlags) skipsValues(d writeDecision) bool {
 // proposesPrevious reports whether the previous value of the only key takes the place of a plan. A person has to
 // confirm that, because a repeated call would swap two values.
 func (f RestoreKeysFlags) proposesPrevious(byDefault keysPlan) bool {
-	return f.mayAsk() && decideWrites(f, byDefault).action == nothingToWrite
+	return f.isForPerson() && decideWrites(f, byDefault).action == nothingToWrite
+}
+
+// proposesNamedValue reports whether the only key gets its value of --at even if it exists. The question shows both
+// values, and so takes the place of --overwrite.
+func (f RestoreKeysFlags) proposesNamedValue() bool {
+	return f.isForPerson() && f.onlyKey() != "" && f.chooseSource() == fromNamedState
 }
 
 // A keysPlan is the comparison of the past with the running cluster.

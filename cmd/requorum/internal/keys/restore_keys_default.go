@@ -3,6 +3,7 @@ package keys
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
@@ -17,18 +18,22 @@ import (
 // This file has what restore-keys prints about the states that it chooses without --at.
 
 // noteDefaultStates prints from which states the keys come.
-func noteDefaultStates(t *wiring.Target, r restorekeys.Request) {
+func noteDefaultStates(t *wiring.Target, r restorekeys.Request, writes []restorekeys.Step) {
 	if len(r.Ranges) > 0 {
 		t.PrintNote("comparing with %s", r.Point)
 	}
 
 	for _, m := range r.Missing {
+		if !slices.ContainsFunc(writes, func(s restorekeys.Step) bool { return s.Key() == m.Key }) {
+			continue // its step shows why it is skipped
+		}
+
 		key, origin := state.ShowKey(m.Key), describeOrigin(t, m.Last.Point)
 		if m.Last.IsFinal {
-			t.PrintNote("%s gets the value that it had before its deletion (%s)", key, origin)
+			t.PrintNote("%s will get the value that it had before its deletion (%s)", key, origin)
 			continue
 		}
-		t.PrintNote("%s gets its last known value (%s)", key, origin)
+		t.PrintNote("%s will get its last known value (%s)", key, origin)
 		t.PrintNote("warning: no backup shows when it was deleted, so the key can have had a later value")
 	}
 }

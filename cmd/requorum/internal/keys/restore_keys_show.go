@@ -27,13 +27,16 @@ func (r *keysRun) show(ctx context.Context, plan keysPlan, previous *keysPlan, d
 		r.offerPrevious(*previous)
 		return nil
 	case plan.isPrevious:
-		r.target.PrintNote("%s gets the value that it had before its last change", key)
+		r.target.PrintNote("%s will get the value that it had before its last change", key)
 	case r.flags.chooseSource().isDefault():
-		noteDefaultStates(r.target, plan.request)
+		noteDefaultStates(r.target, plan.request, d.writes)
 	}
 
-	if err := showSteps(r.target.App, plan.steps, d.action); err != nil {
-		return err
+	isStepAnnounced := plan.isPrevious && d.changesCluster() && r.target.IsBriefScreen()
+	if !isStepAnnounced {
+		if err := showSteps(r.target.App, plan.steps, d.action); err != nil {
+			return err
+		}
 	}
 	if len(plan.steps) == 0 && !plan.request.Undo {
 		if err := r.noteUnknownKeys(ctx, plan.request.Point); err != nil {
@@ -69,6 +72,12 @@ func (r *keysRun) offerBetter(ctx context.Context, plan keysPlan, previous *keys
 
 // noteNothing prints that nothing is written, with the log in which another state can be found.
 func (r *keysRun) noteNothing(plan keysPlan) {
+	isOnlyKeyOwned := r.flags.onlyKey() != "" && len(plan.steps) == 1 && plan.steps[0].IsOwned
+	if isOnlyKeyOwned {
+		r.target.PrintNote("nothing to write")
+		return
+	}
+
 	log := spellLog(r.target)
 	if isKnownKey := r.flags.onlyKey() != "" && len(plan.request.Unknown) == 0; isKnownKey {
 		log = r.spellValues()
@@ -125,7 +134,7 @@ func showValues(w io.Writer, s restorekeys.Step) error {
 		return fmt.Errorf("read the past value: %w", err)
 	}
 	if s.After == nil {
-		_, err = fmt.Fprintf(w, "  value put back:  %s\n", quoteAround(past, 0))
+		_, err = fmt.Fprintf(w, "  value to restore:  %s\n", quoteAround(past, 0))
 		return err
 	}
 
@@ -138,7 +147,7 @@ func showValues(w io.Writer, s restorekeys.Step) error {
 	for common < min(len(now), len(past)) && now[common] == past[common] {
 		common++
 	}
-	_, err = fmt.Fprintf(w, "  value now:       %s\n  value put back:  %s\n", quoteAround(now, common),
+	_, err = fmt.Fprintf(w, "  value now:         %s\n  value to restore:  %s\n", quoteAround(now, common),
 		quoteAround(past, common))
 	return err
 }
@@ -163,12 +172,12 @@ func (r *keysRun) noteValues(s restorekeys.Step, action writeAction) {
 	describe := func(k *keydiff.Key) string {
 		return fmt.Sprintf("%s, written at revision %d", catalog.Count(int(k.ValueSize), "byte"), k.ModRevision)
 	}
-	r.target.PrintNote("  value now:       %s", describe(s.After))
-	r.target.PrintNote("  value put back:  %s", describe(s.Before))
+	r.target.PrintNote("  value now:         %s", describe(s.After))
+	r.target.PrintNote("  value to restore:  %s", describe(s.Before))
 
 	if action == showOnly { // otherwise the question offers them
 		since := advice.Flag{Name: "--since", Value: strconv.FormatInt(s.Before.ModRevision, 10)}
-		r.target.PrintNote("  to see both:     %s", r.spellValues(since))
+		r.target.PrintNote("  to see both:       %s", r.spellValues(since))
 	}
 }
 
