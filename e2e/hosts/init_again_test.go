@@ -39,7 +39,7 @@ func TestInitUntilNothingIsLeft(t *testing.T) {
 		"code 3\ndisabled")
 
 	s.letLogIn(t, h, member)
-	h.typeIn(t, initialize, "the daily check is enabled", "run `requorum repair dcs` on this machine")
+	h.typeIn(t, initialize, "the daily check is enabled", "run `requorum repair` on this machine")
 	state := func() string {
 		return h.unit(t, "requorum", "MainPID") + h.exec(t, "sh", "-c", "grep -r '' /etc/requorum")
 	}

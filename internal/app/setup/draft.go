@@ -277,7 +277,6 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 		default:
 			line("    %s    service:", comment)
 			line("    %s      # A restore starts etcd with this command.", comment)
-			line("    %s      # etcd then logs to %s.requorum/start.log", comment, safetext.Line(flags.DataDir))
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
 			line("    %s      # If you later run etcd under systemd, replace the line above by:", comment)
 			line("    %s      # systemd: etcd.service", comment)

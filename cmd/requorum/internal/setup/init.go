@@ -39,13 +39,13 @@ func NewInitCommand(env *wiring.Env) *cobra.Command {
 		Long: `Sets up backups: it writes requorum.yaml, checks it, and takes the first backup. It changes nothing in etcd.
 
 Run it on a machine with an etcd member, or give --endpoints. It finds the other members, and inspects them by SSH. It
-asks where to store backups, and whether to encrypt them. Backups are signed with a new key, requorum-signing.key. The
-cluster is called etcd unless you give another name.
+asks where to store backups, and whether to encrypt them. The cluster is called etcd unless you give another name.
 
-If you run it as root, and requorum is installed from its deb or rpm package, it writes /etc/requorum/requorum.yaml
-and enables the systemd service. The service needs the store's credentials and etcd's TLS files, and init asks before it
-hands them over. init also offers a daily check: a systemd timer that tests whether root can still reach and restore
-every member.
+It also creates requorum-signing.key, which signs new backups. A restore does not need that file.
+
+If you run init as root, and requorum is installed from its deb or rpm package, it writes /etc/requorum/requorum.yaml
+and enables the systemd service. It asks before it lets that service read the store's credentials and etcd's TLS files.
+It also offers a systemd timer that checks daily, without changing anything, whether a restore would work.
 
 Exit code 3 means that the configuration is written, but something would not work yet: the service, the daily check,
 or a restore.
@@ -54,7 +54,7 @@ If you repeat it, it does only what is left; keys and settings stay. A new name 
 stores and keys of the first one.`,
 		Example: `  requorum init
   requorum init --store /mnt/backups --encrypt
-  requorum init --store s3://backups --encrypt --share-secrets --daily-check
+  requorum init --store s3://backups --encrypt
   requorum init --statefulset db/etcd --image registry.example/requorum:1
   requorum init --endpoints https://10.0.0.1:2379 \
     --ca ca.pem --cert me.pem --key me-key.pem`,
@@ -73,7 +73,7 @@ stores and keys of the first one.`,
 	flags.BoolVar(&f.encrypt, "encrypt", false, "encrypt backups with requorum.key, which is created unless it exists")
 	flags.BoolVar(&f.unencrypted, "unencrypted", false, "do not encrypt backups")
 	flags.BoolVar(&f.shareSecrets, "share-secrets", false,
-		"give the store's credentials and etcd's TLS files to the service or the cron job, without asking")
+		"let the service or the cron job read the store's credentials and etcd's TLS files, without asking")
 	flags.BoolVar(&f.dailyCheck, "daily-check", false,
 		"enable a daily check, as root, that a restore would work, without asking")
 	flags.BoolVar(&f.cron, "cron", false, "schedule with cron instead of serve: print the lines for a crontab")
@@ -185,8 +185,9 @@ func finishInit(ctx context.Context, env *wiring.Env, d setup.Draft, f initFlags
 	}
 	if d.IdentityFile == keyName {
 		result.KeyFile = keyPath(env.App)
-		env.PrintNote("IMPORTANT: Copy %s to a safe place, away from this machine and the backups: without it, the "+
-			"backups cannot be decrypted.", result.KeyFile)
+		env.PrintNote("IMPORTANT: Copy %s to a safe place, away from this machine and the backups. Without it, the "+
+			"backups cannot be decrypted. To restore on another machine, you need only %[1]s and the backups.",
+			result.KeyFile)
 	}
 	if warning := d.Warning(); warning != "" {
 		env.PrintNote("warning: %s", warning)

@@ -42,7 +42,7 @@ func (e ending) nextSteps(a *cli.App) []nextStep {
 	case e.flags.cron:
 		return append(steps, nextStep{"crontab -e", "add these lines:"})
 	case !e.Service:
-		return append(steps, nextStep{program + "serve", "backs up hourly; its --help shows how to start it at boot"})
+		return append(steps, nextStep{program + "serve", "keep it running: it backs up hourly and saves new writes"})
 	case e.Restore && !e.hasTriedTimer:
 		return append(steps, nextStep{program + "init " + e.Cluster + " --daily-check",
 			"check daily whether a restore would work"})
@@ -72,7 +72,12 @@ func (e ending) describeRestore(a *cli.App) string {
 		if !filepath.IsAbs(a.ConfigFile) {
 			where += ", in this directory"
 		}
-		return fmt.Sprintf("In an outage, run `%srepair %s` %s.%s", program, e.Cluster, where, withKey)
+
+		repair := program + "repair"
+		if len(a.ReadableConfig().Clusters) > 1 {
+			repair += " " + e.Cluster
+		}
+		return fmt.Sprintf("In an outage, run `%s` %s.%s", repair, where, withKey)
 	}
 	return ""
 }
