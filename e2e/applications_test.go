@@ -164,5 +164,5 @@ func TestApplicationCommands(t *testing.T) {
 	s.configure()
 	s.lose()
 	s.run("restore", "dcs", "--yes", "--agent-deadline", "3s").Exits(t, command.ExitAgents, "command insert: FAILED",
-		address, "configure after_restore")
+		address, "the setting after_restore")
 }

@@ -298,7 +298,8 @@ sed -i "s|^\( *\)start: .*|&\n\1stop: kill \$($find)\n\1status: $find|" requorum
 `
 	const restore = "requorum restore dcs --replace-healthy dcs --yes"
 
-	inPrivate(t, restart+restore).Exits(t, command.ExitOK, "is the first of the restored cluster")
+	inPrivate(t, restart+restore+"\ngrep -q 'ready to serve' one.requorum/start.log").
+		Exits(t, command.ExitOK, "is the first of the restored cluster", "/one.requorum/start.log")
 	inPrivate(t, restart+addCommands+restore).
 		Exits(t, command.ExitError, "nothing was changed", "stop commands do not find it")
 }
@@ -334,7 +335,7 @@ up three 4379; requorum init third --endpoints http://127.0.0.1:4379 --store b -
 diff first requorum.yaml | grep '^<' && exit 9
 grep -c identity_file requorum.yaml; grep 'stores: ' requorum.yaml; requorum verify events; requorum config check`).
 		Exits(t, command.ExitOK, "has this etcd already, as dcs", "code 2", "events: backup b", "third: backup b",
-			"lead to another cluster than dcs", "delete the line capture in requorum.yaml",
+			"lead to another cluster than dcs", "delete the line capture in requorum.yaml", "`requorum repair events`",
 			"2\n    stores: [main]\n    stores: [main]\n    stores: [main, store2]\n", "ok, 3 clusters, 2 stores")
 }
 
@@ -352,4 +353,15 @@ requorum restore dcs --yes`).Exits(t, command.ExitOK, "client_url: http://127.0.
 	if strings.Contains(r.Stdout+r.Stderr, "warning") {
 		t.Errorf("there is a warning in %s", r)
 	}
+}
+
+// Without --endpoints, restore-keys meets the etcd of this machine, which can be the wrong cluster.
+func TestRestoreKeysWithForgottenEndpoints(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+up one 2379; up two 3379 --initial-advertise-peer-urls http://127.0.0.1:13379
+spool="--spool-dir s --allow-tmpfs-spool"
+requorum backup stage --store b --endpoints 127.0.0.1:3379 $spool
+requorum restore-keys stage --all-keys --store b --yes $spool`).
+		Exits(t, command.ExitRefused, "the etcd on this machine is not cluster stage", "--endpoints URL")
 }

@@ -60,6 +60,7 @@ type execution struct {
 	step       *Step            // that is being done
 	staysDown  bool             // the old dirs are back, and a start would open etcd without a hold
 	mayStart   sync.Map         // has the names of members on which forbidding starts has failed
+	startLogs  []string         // where the members that this call has started write, if no service manager runs them
 
 	healthyAt time.Time
 	members   []ReportMember

@@ -103,7 +103,7 @@ func (x prover) proveOnce(ctx context.Context, c *cluster.Client) (members int, 
 // announceServing reports that the outage of etcd has ended. The rest of the run can take as long again.
 func (x prover) announceServing() {
 	if !x.Sandbox && !x.isHostless {
-		x.Progress.Say("      etcd serves clients now; the checks continue")
+		x.Progress.Say("  ok  etcd is up, and accepts clients")
 	}
 }
 

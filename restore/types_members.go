@@ -68,6 +68,9 @@ type Service struct {
 	Pod *kube.MemberPod `json:"pod,omitempty"`
 }
 
+// isStartOnly reports whether the service is a start command alone, as init writes it for an etcd without a unit.
+func (s Service) isStartOnly() bool { return s.Start != "" && s.Stop == "" }
+
 // DefaultCommandTimeout bounds a service command that has no timeout of its own.
 const DefaultCommandTimeout = 90 * time.Second
 

@@ -30,7 +30,7 @@ const newestFormat = startFormat
 
 // formatFor returns the lowest format that a plan with these members can have.
 func formatFor(members []Member) int {
-	if slices.ContainsFunc(members, func(m Member) bool { return m.Service.Start != "" && m.Service.Stop == "" }) {
+	if slices.ContainsFunc(members, func(m Member) bool { return m.Service.isStartOnly() }) {
 		return startFormat
 	}
 	if slices.ContainsFunc(members, func(m Member) bool { return m.ServiceKind() == servicekind.Docker }) {

@@ -137,7 +137,7 @@ func (p *proof) whyIncomparable() string {
 		known && slices.ContainsFunc(p.absent, func(w answer) bool { return w.base == last.URL }):
 		return fmt.Sprintf("%s was the last primary, and may have rows after %s", last.label(), last.Position)
 	case slices.ContainsFunc(p.absent, func(w answer) bool { return !p.base.excludes(w.base) }):
-		return "a missing node may have been promoted" // if the leader was cut off before etcd was lost
+		return "a missing node may have taken over" // if the leader was cut off before etcd was lost
 	case len(p.unasked) > 0:
 		return strings.Join(p.unasked, ", ") + " was not asked, and may have been promoted"
 	case p.base.mayMissSuccessor() && slices.ContainsFunc(p.base.Agents, func(n nodeState) bool {

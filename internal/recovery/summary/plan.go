@@ -89,7 +89,7 @@ func (w *Writer) describeSource(p restore.Plan) string {
 		what = fmt.Sprintf("revision %d in %s", s.Revision, what)
 	case s.Captured > 0:
 		until := w.savedUntil(s)
-		what, facts = what+" and the writes saved up to "+Moment(until, w.Now), []string{Ago(until, w.Now)}
+		what, facts = what+" plus later writes, to its state at "+Moment(until, w.Now), []string{Ago(until, w.Now)}
 		if p.Request.At != "" {
 			facts = append(facts, fmt.Sprint("revision ", s.Revision))
 		}
@@ -97,11 +97,7 @@ func (w *Writer) describeSource(p restore.Plan) string {
 		what, facts = what+" of "+Moment(s.Time, w.Now), []string{Ago(s.Time, w.Now)}
 	}
 	if p.Prepared != nil {
-		keys := Keys(p.Prepared.Keys)
-		if s.Captured > 0 && !s.Past {
-			keys = keys + " in all"
-		}
-		facts = append(facts, keys)
+		facts = append(facts, Keys(p.Prepared.Keys))
 	}
 	if p.Elsewhere != "" {
 		facts = append(facts, "a copy of "+p.Elsewhere)
@@ -129,7 +125,7 @@ func (w *Writer) describeCluster(p restore.Plan) {
 	case p.Elsewhere != "":
 		w.line("  Its members are %s.", members)
 	case len(disks) == 0:
-		w.line("  etcd is unavailable, and no data was found on %s.", members)
+		w.line("  Nothing will be overwritten: no etcd data was found on %s.", members)
 	default:
 		w.line("  etcd is unavailable on %s. The old data on %s is kept.", members, join(disks))
 	}

@@ -72,14 +72,7 @@ func (w *Writer) Findings(r restore.Report) {
 			w.line("  NO  %s is not healthy: %s", m.Name, m.Detail)
 		}
 	}
-	if slices.ContainsFunc(r.Proof, func(c restore.Check) bool {
-		return c.Name == "content" && c.Status == restore.CheckOK
-	}) {
-		w.line("  ok  the restored data is verified%s", describeRaise(r))
-	}
-	if r.Backup != "" {
-		w.line("  ok  took a new backup, %s", r.Backup)
-	}
+	w.describeData(r)
 	w.checks(r.Proof)
 	w.verdicts(r.Agents)
 
@@ -95,12 +88,25 @@ func (w *Writer) Findings(r restore.Report) {
 	w.Note(slices.DeleteFunc(slices.Clone(r.Notes), isRepeated)...)
 }
 
-// describeRaise returns a clause about the raised revision, which looks like damage to a person who meets it later.
-func describeRaise(r restore.Report) string {
-	if r.Bump == 0 {
-		return ""
+// describeData writes what is proven of the restored data, and its new backup. It also names the raised revision, which
+// looks like damage to a person who meets it later.
+func (w *Writer) describeData(r restore.Report) {
+	isVerified := slices.ContainsFunc(r.Proof, func(c restore.Check) bool {
+		return c.Name == "content" && c.Status == restore.CheckOK
+	})
+	if isVerified && r.Bump > 0 {
+		w.line("  ok  the revision was raised by about %.0f billion, so that clients never see a lower one",
+			float64(r.Bump)/1e9)
 	}
-	return "; its revision jumps ahead so that clients never see it go back"
+
+	switch {
+	case isVerified && r.Backup != "":
+		w.line("  ok  checked the restored data, then took backup %s", r.Backup)
+	case isVerified:
+		w.line("  ok  checked the restored data")
+	case r.Backup != "":
+		w.line("  ok  took backup %s", r.Backup)
+	}
 }
 
 // Report writes the findings and the result. The caller adds the error of a failed run.

@@ -57,7 +57,8 @@ func showEndpoints(ctx context.Context, a *cli.App, client *cluster.Client) {
 	}
 
 	if <-asking.Done(); ctx.Err() == nil {
-		a.Reporter.Say("So far: %d of %d etcd endpoints have answered as healthy. Still asking ...", healthy, len(answers))
+		a.Reporter.Say("So far: %d of %d etcd endpoints have answered as healthy. The other checks still run ...",
+			healthy, len(answers))
 	}
 }
 

@@ -82,7 +82,7 @@ func (r *repairRun) showRemedy(c diagnosis.Cause) {
 
 	isPlanNext := c.Kind == diagnosis.QuorumLost && c.Remedy.Condition == "" && !r.IsDetailed()
 	if isPlanNext && c.Remedy.Purpose == diagnosis.ToRebuild { // the plan names the source
-		r.say("Repair: restore the cluster, as follows.")
+		r.say("Repair: restore the data, and start etcd.")
 		return
 	}
 

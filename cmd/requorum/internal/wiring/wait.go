@@ -5,7 +5,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/internal/sys/silence"
 )
@@ -53,9 +52,9 @@ func SayAsking(t *Target) {
 		asked = append(asked, "Patroni")
 	}
 
-	stores := "store " + strings.Join(t.Cluster.Stores, ", ")
-	if cli.NamesOnlyStore(t.App) {
-		stores = "the store"
+	stores := "the backup store"
+	if len(t.Cluster.Stores) > 1 {
+		stores = "the stores " + strings.Join(t.Cluster.Stores, ", ")
 	}
 	t.Reporter.Say("Asking %s and %s ...", strings.Join(asked, ", "), stores)
 }
