@@ -120,7 +120,7 @@ func document(w *strings.Builder, c *cobra.Command) {
 	}
 	fmt.Fprintf(w, "\n### `%s`\n\n%s.\n\n", c.CommandPath(), strings.TrimSuffix(c.Short, "."))
 	if c.Long != "" {
-		fmt.Fprintf(w, "%s\n\n", wrap(c.Long))
+		fmt.Fprintf(w, "%s\n\n", markdown(c.Long))
 	}
 	if c.Runnable() {
 		fmt.Fprintf(w, "```\n%s\n```\n", c.UseLine())
@@ -150,28 +150,38 @@ func document(w *strings.Builder, c *cobra.Command) {
 	}
 }
 
-// wrap breaks the paragraphs of a text at 120 columns.
-func wrap(text string) string {
+// markdown returns the help of a command for a page. The indented lines at the end of a paragraph become a block.
+func markdown(help string) string {
+	var blocks []string
+	for paragraph := range strings.SplitSeq(help, "\n\n") {
+		prose, indented, hasBlock := strings.Cut("\n"+paragraph, "\n  ")
+		if prose != "" {
+			blocks = append(blocks, wrap(prose))
+		}
+		if hasBlock {
+			blocks = append(blocks, "    "+strings.ReplaceAll(indented, "\n", "\n  "))
+		}
+	}
+	return strings.Join(blocks, "\n\n")
+}
+
+// wrap breaks a paragraph at 120 columns.
+func wrap(paragraph string) string {
 	var b strings.Builder
-	for i, paragraph := range strings.Split(text, "\n\n") {
-		if i > 0 {
-			b.WriteString("\n\n")
+	column := 0
+	for _, word := range strings.Fields(paragraph) {
+		length := utf8.RuneCountInString(word)
+		switch {
+		case column == 0:
+		case column+1+length > 120:
+			b.WriteByte('\n')
+			column = 0
+		default:
+			b.WriteByte(' ')
+			column++
 		}
-		column := 0
-		for _, word := range strings.Fields(paragraph) {
-			length := utf8.RuneCountInString(word)
-			switch {
-			case column == 0:
-			case column+1+length > 120:
-				b.WriteByte('\n')
-				column = 0
-			default:
-				b.WriteByte(' ')
-				column++
-			}
-			b.WriteString(word)
-			column += length
-		}
+		b.WriteString(word)
+		column += length
 	}
 	return b.String()
 }
