@@ -14,7 +14,7 @@ type Request struct {
 // A Step is how one remedy is applied. It does not change what the remedy does.
 type Step struct {
 	IsSkipped bool          // a plan is asked for, and the remedy has no plan to show
-	Switches  []advice.Flag // for the command of the remedy: --dry-run or --yes
+	Switches  []advice.Flag // for the command of the remedy: --plan or --yes
 	Question  Question
 }
 
@@ -36,7 +36,7 @@ func (r Request) ChooseStep(remedy diagnosis.Remedy) Step {
 
 	switch {
 	case r.Plan && showsPlan:
-		return Step{Switches: []advice.Flag{advice.Switch("--dry-run")}}
+		return Step{Switches: []advice.Flag{advice.Switch("--plan")}}
 	case r.Plan:
 		return Step{IsSkipped: true}
 	case isHarmless:

@@ -11,7 +11,7 @@ import (
 func TestChooseStep(t *testing.T) {
 	var (
 		skipped     = Step{IsSkipped: true}
-		dryRun      = Step{Switches: []advice.Flag{advice.Switch("--dry-run")}}
+		planned     = Step{Switches: []advice.Flag{advice.Switch("--plan")}}
 		confirmed   = Step{Switches: []advice.Flag{advice.Switch("--yes")}}
 		commandAsks = Step{Question: CommandAsks}
 		callerAsks  = Step{Question: CallerAsks}
@@ -21,10 +21,10 @@ func TestChooseStep(t *testing.T) {
 		purpose                  diagnosis.Purpose
 		plain, withYes, withPlan Step
 	}{
-		{diagnosis.Restore, diagnosis.ToRebuild, commandAsks, confirmed, dryRun},
-		{diagnosis.ReplaceMember, 0, commandAsks, confirmed, dryRun},
-		{diagnosis.RestoreKeys, 0, commandAsks, confirmed, dryRun},
-		{diagnosis.Defrag, 0, callerAsks, confirmed, dryRun},
+		{diagnosis.Restore, diagnosis.ToRebuild, commandAsks, confirmed, planned},
+		{diagnosis.ReplaceMember, 0, commandAsks, confirmed, planned},
+		{diagnosis.RestoreKeys, 0, commandAsks, confirmed, planned},
+		{diagnosis.Defrag, 0, callerAsks, confirmed, planned},
 		{diagnosis.Restore, diagnosis.ToFinishRun, callerAsks, confirmed, skipped},
 		{diagnosis.ReplaceMember, diagnosis.ToFinishRun, callerAsks, confirmed, skipped},
 		{diagnosis.Rollback, 0, callerAsks, confirmed, skipped},

@@ -65,7 +65,7 @@ func (b *rebuildRun) prepare(ctx context.Context) (isDone bool, err error) {
 
 	b.showPlan(plan, facts)
 	if r.plan {
-		return true, b.take(ctx, plan.Steps[0], plan, needed, advice.Switch("--dry-run"))
+		return true, b.take(ctx, plan.Steps[0], plan, needed, advice.Switch("--plan"))
 	}
 
 	wasAsked, err := b.confirmOldMachines(ctx, needed)
