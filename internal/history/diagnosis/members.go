@@ -188,15 +188,16 @@ func (c *cluster) describeOtherWrites(v voter, what string) Cause {
 
 // judgeData returns why a member must not start on its data. kind is "" if no reason is known.
 func (c *cluster) judgeData(v voter) (kind Kind, what string) {
+	member := v.Name
+	if len(c.Members) == 1 { // its name is often "default", like that of a cluster
+		member = fmt.Sprintf("member %q", v.Name)
+	}
+
 	if v.standing == lost {
-		what = v.Name + " has lost its data"
-		if len(c.Members) == 1 { // its name is often "default", like that of a cluster
-			what = fmt.Sprintf("member %q has lost its data", v.Name)
-		}
-		return DataLost, what
+		return DataLost, member + " has lost its data"
 	}
 	if why := c.describeUnfit(v); why != "" {
-		return DataUnfit, v.Name + " must not start: " + why
+		return DataUnfit, member + " must not start: " + why
 	}
 	return "", ""
 }

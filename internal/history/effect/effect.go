@@ -191,7 +191,12 @@ func (f *Finding) Summarize() *Finding {
 	case f.LostAfter > 0:
 		f.Summary += fmt.Sprint("; and loses any writes after revision ", f.LostAfter)
 	}
-	if f.Doubt != "" {
+
+	switch {
+	case f.Doubt == "":
+	case f.Unknown != "":
+		f.Summary += "; " + f.Doubt
+	default:
 		f.Summary += "; but " + f.Doubt
 	}
 	return f

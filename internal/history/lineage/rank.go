@@ -181,7 +181,7 @@ func (l FewLogs) String() string {
 	case l == FewLogs{}:
 		return ""
 	case l.Read == 0:
-		return "no member's raft log could be read to its end: acknowledged writes in the missing parts are lost"
+		return "no member's data dir could be read in full: acknowledged writes in the missing parts are lost"
 	}
 	return fmt.Sprintf("the raft logs of only %d of %d members were read in full: writes that they lack are lost",
 		l.Read, l.Voters)

@@ -41,7 +41,7 @@ func TestHashOfKeysDoesNotProveUsers(t *testing.T) {
 }
 
 func TestGapWithoutAnyLog(t *testing.T) {
-	if got := DescribeGap(nil, 1); !strings.HasPrefix(got, "no member's raft log") {
+	if got := DescribeGap(nil, 1); !strings.HasPrefix(got, "no member's data dir") {
 		t.Errorf("got %q", got)
 	}
 }
