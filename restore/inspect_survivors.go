@@ -28,6 +28,7 @@ type databaseSource struct {
 
 	isNamed    bool // a person has chosen this survivor
 	isSalvaged bool // its damaged database was rebuilt
+	isProbe    bool // it is only read for a comparison, so its failure calls for no other source
 }
 
 // setGap records why a disk may lack acknowledged writes. doubt is from the replay of its raft log, and may be empty.
@@ -141,7 +142,7 @@ func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind s
 				markSalvaged(all, s.Name)
 			}
 		}
-		if err != nil && kind == "survivor" {
+		if err != nil && kind == "survivor" && !src.isProbe {
 			return dr.offerOtherSources(ctx, err, slices.Concat(further, offerOtherDisks(s, all)))
 		}
 		if err != nil {

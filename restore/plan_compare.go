@@ -221,6 +221,8 @@ func (c comparison) describeUncompared(revision int64) (doubt string) {
 // open reads a source into the spool, in the place of the one that was opened before.
 func (c comparison) open(ctx context.Context, src *databaseSource) (known knownState, err error) {
 	c.spool.closeProbe()
+	src.isProbe = true
+
 	f := c.archive.newFinder(c.history, "")
 	f.Create, f.Progress, c.spool.probe.finder = c.spool.createProbe, oneStage{c.Options.Progress, "compare"}, f
 	if known.File, err = f.Open(ctx, src.from); err == nil {

@@ -290,9 +290,17 @@ func (dr *diskReader) chooseOldDirs(ctx context.Context, of Plan) (*databaseSour
 			}
 			passed = append(passed, fmt.Errorf("%s: %w", s.Name, err))
 		}
-		return errors.Join(passed...)
+		return dr.explainUnreadOldDirs(errors.Join(passed...))
 	}
 	return src, nil
+}
+
+// explainUnreadOldDirs returns the error of a rollback that could read none of the old data dirs.
+func (dr *diskReader) explainUnreadOldDirs(err error) error {
+	list := advice.Choice{Command: dr.command("list")}.OnlyIf("the old data is damaged").
+		Noting("shows the earlier states that restore --at can go back to")
+	err = fmt.Errorf("no old data dir could be read, so nothing was changed: %w", err)
+	return &advice.Error{Err: err, Offer: advice.Of(list)}
 }
 
 // oldDirSource returns the old data dir of one member as a source.

@@ -22,7 +22,7 @@ func (x reporter) nextOfRestore(begun bool) []advice.Choice {
 	}
 	back := x.repeat("rollback", "puts everything back as it was; no new member has run")
 	switch {
-	case x.opened() && x.plan.Disks != nil && len(x.plan.Disks) == 0: // there is no old data
+	case x.opened() && x.plan.Disks != nil && !x.plan.KeepsUsableData():
 		return x.offerResume("restore")
 	case x.opened():
 		back.Note = "restores what was there before; it says first which writes that would discard"

@@ -279,6 +279,16 @@ func (p *Plan) diskRevision() (revision int64) {
 	return revision
 }
 
+// KeepsUsableData reports whether a restore has seen a data dir that a rollback could go back to.
+func (p *Plan) KeepsUsableData() bool {
+	for _, log := range p.Disks {
+		if !log.disk().IsDamaged() {
+			return true
+		}
+	}
+	return false
+}
+
 // keptRevision returns a revision that the dirs had when the run kept them, or 0.
 func (p *Plan) keptRevision() int64 {
 	if p.Elsewhere != "" { // it has looked at other disks

@@ -126,6 +126,8 @@ func (w *Writer) describeCluster(p restore.Plan) {
 		w.line("  Its members are %s.", members)
 	case len(disks) == 0:
 		w.line("  Nothing will be overwritten: no etcd data was found on %s.", members)
+	case len(disks) == len(p.Members):
+		w.line("  etcd is unavailable on %s. The old data is kept.", members)
 	default:
 		w.line("  etcd is unavailable on %s. The old data on %s is kept.", members, join(disks))
 	}

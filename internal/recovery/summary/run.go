@@ -163,7 +163,7 @@ func (w *Writer) ReportStep(r restore.Report, cluster string) {
 
 // canUndo reports whether a restore has left something to go back to.
 func (w *Writer) canUndo(r restore.Report) bool {
-	return len(w.plan.Disks) > 0 && r.Elsewhere == "" && len(r.Gone) == 0
+	return w.plan.KeepsUsableData() && r.Elsewhere == "" && len(r.Gone) == 0
 }
 
 func hasRemarks(r restore.Report) bool {
