@@ -75,7 +75,7 @@ func TestRestoreKeysIsUndone(t *testing.T) {
 	}
 
 	s.run("list", "dcs").Exits(t, command.ExitOK, "kept until",
-		id+" is a safety copy: undo data of restore-keys for 6 keys",
+		id+" is a safety copy: data for undoing restore-keys (6 keys)",
 		"1 backup and 5 safety copies of dcs")
 	s.run("get", "dcs", "/app/02", "--at", id).Exits(t, command.ExitOK, "the only copy", "ONLY the keys")
 	s.run("verify", "dcs", id, "--deep").Exits(t, command.ExitOK)

@@ -44,7 +44,7 @@ func save(ctx context.Context, f *state.Finder, client *cluster.Client, to safet
 		}
 	}
 	keys := catalog.Count(len(steps), "key")
-	result, err := to.Store(ctx, file, "undo data of restore-keys for "+keys)
+	result, err := to.Store(ctx, file, "data for undoing restore-keys ("+keys+")")
 	if err != nil {
 		return "", err
 	}

@@ -150,8 +150,8 @@ func commonFacts(a *cli.App, rows []listed) string {
 			saved++
 		}
 		encrypted, plain = encrypted || r.Encrypted, plain || !r.Encrypted
-		if name := safetext.Cluster(r.Cluster); !slices.Contains(clusters, name) {
-			clusters = append(clusters, name)
+		if !slices.Contains(clusters, r.Cluster) {
+			clusters = append(clusters, r.Cluster)
 		}
 		for _, s := range r.Stores {
 			if !slices.Contains(stores, s) {
@@ -164,7 +164,13 @@ func commonFacts(a *cli.App, rows []listed) string {
 	if saved > 0 {
 		text += " and " + catalog.Count(saved, safetyCopy)
 	}
-	text += " of " + strings.Join(clusters, ", ") + describePlace(a, stores)
+
+	owners := catalog.Count(len(clusters), "cluster") // the table has their names
+	if len(clusters) == 1 {
+		owners = safetext.Cluster(clusters[0])
+	}
+	text += " of " + owners + describePlace(a, stores)
+
 	switch {
 	case encrypted && !plain:
 		return text + ", encrypted"

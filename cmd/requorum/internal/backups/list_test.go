@@ -21,7 +21,7 @@ func TestListFits(t *testing.T) {
 	marked := row
 	marked.DeleteAt = &now
 	saved := row
-	saved.SavedFor = "undo data of restore-keys for 1 key"
+	saved.SavedFor = "data for undoing restore-keys (1 key)"
 	for name, rows := range map[string][]listed{"drilled": {row, drilled}, "marked": {row, marked},
 		"both": {drilled, marked}, "saved": {drilled, saved}, "all": {drilled, marked, saved}} {
 		var out strings.Builder
@@ -49,7 +49,7 @@ func TestListAfterRestore(t *testing.T) {
 	rows := []listed{
 		{ID: "b1", Line: "old", Revision: 6, Time: now.Add(-time.Hour), Drill: &drilledBy{Time: now, OK: true}},
 		{ID: "b2", Line: "new", Revision: 1_000_000_009, Time: now, Current: true},
-		{ID: "b3", Line: "saved", Time: now, Imported: true, SavedFor: "undo data of restore-keys for 1 key"},
+		{ID: "b3", Line: "saved", Time: now, Imported: true, SavedFor: "data for undoing restore-keys (1 key)"},
 	}
 	markOldLines(rows)
 

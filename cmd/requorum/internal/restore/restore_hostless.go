@@ -42,7 +42,7 @@ func (f *hostlessFlags) add(cmd *cobra.Command) {
 		"with --data-dir: all members, as `NAME=URL,…` (default from the backup)")
 	flags.String("initial-cluster-token", "", "ignored; every restore gets a random `TOKEN`")
 	flags.StringVar(&f.decision, "decision", "",
-		"for several members: write --data-dir from this `FILE`, which step 1 has made")
+		"with several members: the `FILE` that step 1 made for the other hosts")
 	flags.StringVar(&f.decision, "finish", "", "step 3: verify the restore that has made this `FILE`, and record it")
 
 	f.source.AddCluster(cmd)

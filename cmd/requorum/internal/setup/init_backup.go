@@ -223,6 +223,6 @@ func noteOtherBackups(ctx context.Context, env *wiring.Env, name string, urls []
 	}
 
 	list := advice.RunGlobal("list").With(advice.Each("--store", urls...)...)
-	env.PrintNote("the store also has backups of %s, which this configuration neither lists nor deletes. To see "+
-		"them:\n  %s", strings.Join(others, ", "), list)
+	env.PrintNote("earlier backups stay in the store, under the cluster name \"%s\". To see them:\n  %s",
+		strings.Join(others, `" or "`), list)
 }
