@@ -80,8 +80,8 @@ After an interruption, repeat the same command.`,
 	flags.StringArrayVar(&f.answers.GivenUp, "accept-unverified", nil,
 		"accept the loss of PostgreSQL data that only the lost nodes of Patroni cluster `SCOPE` had; may be repeated")
 	flags.StringArrayVar(&f.successors, "successor", nil,
-		"if the configuration is lost: move member OLD to the machine at ADDRESS, optionally renamed to NAME. "+
-			"Write `OLD=[NAME@]ADDRESS`; may be repeated")
+		"if the configuration is lost: `OLD=[NAME@]ADDRESS` moves member OLD to the machine at ADDRESS, and NAME "+
+			"renames the member; may be repeated")
 	wiring.AddDataDir(flags, &f.dataDir)
 	f.source.AddCluster(cmd)
 	f.source.Restores = true

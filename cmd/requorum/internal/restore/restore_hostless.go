@@ -43,7 +43,7 @@ func (f *hostlessFlags) add(cmd *cobra.Command) {
 	flags.String("initial-cluster-token", "", "ignored; every restore gets a random `TOKEN`")
 	flags.StringVar(&f.decision, "decision", "",
 		"with several members: the `FILE` that step 1 made for the other hosts")
-	flags.StringVar(&f.decision, "finish", "", "step 3: verify the restore that has made this `FILE`, and record it")
+	flags.StringVar(&f.decision, "finish", "", "step 3: verify the restore; step 1 prints which `FILE` to give")
 
 	f.source.AddCluster(cmd)
 	f.source.NeedsNoEtcd, f.source.Restores = true, true

@@ -206,8 +206,8 @@ func checkNewConfig(ctx context.Context, env *wiring.Env) error {
 	return checkConfigTo(ctx, env, depthConnections) // readiness needs a backup
 }
 
-// noteOtherBackups names the clusters in the stores that the new configuration lacks, such as that of earlier backups
-// by flags. urls are the stores, if flags or an answer have named them.
+// noteOtherBackups prints how to see the clusters in the stores that the new configuration lacks, such as that of
+// earlier backups by flags. urls are the stores, if flags or an answer have named them.
 func noteOtherBackups(ctx context.Context, env *wiring.Env, name string, urls []string) {
 	cfg, err := env.Load()
 	if err != nil || cfg.Clusters[name] == nil || len(urls) == 0 {
@@ -215,14 +215,13 @@ func noteOtherBackups(ctx context.Context, env *wiring.Env, name string, urls []
 	}
 
 	paths, _ := setup.StoredPaths(ctx, cfg, cfg.Clusters[name]) // this is only a hint
-	others := slices.DeleteFunc(paths, func(path string) bool {
-		return slices.ContainsFunc(cfg.Sorted(), func(cl *config.Cluster) bool { return cl.Path == path })
+	hasOthers := slices.ContainsFunc(paths, func(path string) bool {
+		return !slices.ContainsFunc(cfg.Sorted(), func(cl *config.Cluster) bool { return cl.Path == path })
 	})
-	if len(others) == 0 {
+	if !hasOthers {
 		return
 	}
 
 	list := advice.RunGlobal("list").With(advice.Each("--store", urls...)...)
-	env.PrintNote("earlier backups stay in the store, under the cluster name \"%s\". To see them:\n  %s",
-		strings.Join(others, `" or "`), list)
+	env.PrintNote("the backups from before init are kept, but list shows them only with --store:\n  %s", list)
 }
