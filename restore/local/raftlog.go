@@ -101,6 +101,11 @@ func (p *memberDirs) gatherDisk(ctx context.Context, unit, wal string, req resto
 	if judgeDB(db) == dbInUse && isIdle {
 		at, err := dbfile.ReadPosition(p.dbPath(unit))
 		f.db.isBlankInUse = err == nil && at.Revision == 1
+
+		// If the log was deleted, etcd begins a new one. That looks like an old disk, although the database has it all.
+		if err == nil && at.Revision > 1 && at.Index > f.log.Index && isLogBefore(ctx, wal, at.Index) {
+			f.db.position = &at
+		}
 	}
 
 	// Without a log, only the database shows how far the member has come. Such an etcd keeps the file open and answers
@@ -111,6 +116,12 @@ func (p *memberDirs) gatherDisk(ctx context.Context, unit, wal string, req resto
 		}
 	}
 	return f, context.Cause(ctx)
+}
+
+// isLogBefore reads a log anew, because a running etcd adds to it, and reports whether it ends before an index.
+func isLogBefore(ctx context.Context, wal string, index uint64) bool {
+	log, err := dbfile.ReadLog(ctx, wal)
+	return err == nil && log.Index < index
 }
 
 // gatherDB reads the database. It returns an error only if it is unknown whether the file exists.
