@@ -542,26 +542,6 @@ func TestEffectNamesADamagedDisk(t *testing.T) {
 	mustLack(t, plan, "for another source")
 }
 
-// A rollback is offered only if it can succeed. If it is tried all the same, the restored cluster stays.
-func TestDamagedDiskIsNoWayBack(t *testing.T) {
-	s := newSingleSite(t)
-	s.put(1, 3)
-	s.backup()
-	s.Stop(t)
-	write(t, s.Members[0].DataDir+"/member/snap/db", make([]byte, 1<<15))
-
-	if shown := s.typed("requorum repair --plan", command.ExitVerify); !strings.Contains(shown, "--plan --from store") {
-		t.Errorf("the offer does not keep --plan:\n%s", shown)
-	}
-	if shown := s.typed("requorum repair --from store --yes", command.ExitOK); strings.Contains(shown, "rollback") {
-		t.Errorf("a rollback is offered:\n%s", shown)
-	}
-
-	restored := s.rows()
-	s.run("rollback", "dcs", "--yes").Exits(t, command.ExitVerify, "nothing was changed", "list dcs")
-	etcdtest.MustEqual(t, restored, s.rows())
-}
-
 // The run has started its cluster, which no line knows yet, and which has compacted all earlier revisions.
 func TestOtherRevisionAfterAnUnfinishedRun(t *testing.T) {
 	s := newSingleSite(t)

@@ -27,7 +27,7 @@ func (dr *diskReader) recoverCopy(ctx context.Context, s lineage.Disk, dst *os.F
 	replayed, doubt string, err error) {
 	if s.Log.DBMissing && s.Server == nil {
 		damage := &dbfile.CheckError{Stage: dbfile.StageSize, Err: errors.New(s.Log.DBDamage)}
-		return "", "", fmt.Errorf("check the database of %s: %w", s.Name, damage)
+		return "", "", fmt.Errorf("the database of %s cannot be read: %w", s.Name, damage)
 	}
 	if err := dr.fetchDB(ctx, s, dst, progress); err != nil {
 		return "", "", err
@@ -38,7 +38,7 @@ func (dr *diskReader) recoverCopy(ctx context.Context, s lineage.Disk, dst *os.F
 	}
 	report, err := dbfile.CheckInChild(ctx, dst, dbfile.CheckOptions{TrailerRequired: streamed, Unhashed: !streamed})
 	if err != nil {
-		return "", "", fmt.Errorf("check the database of %s: %w", s.Name, err)
+		return "", "", fmt.Errorf("the database of %s cannot be read: %w", s.Name, err)
 	}
 	if s.Log.Problem != "" {
 		return "its raft log could not be read (" + s.Log.Problem + "), so that what only the log held is lost", "", nil
@@ -180,10 +180,26 @@ func (p progressWriter) Write(b []byte) (int, error) {
 
 // The rest of this file makes a source of a member whose database is damaged, and whose raft log is not.
 
+// findDamage returns the damage that an error of [diskReader.recoverCopy] proves, or nil.
+func findDamage(err error) *dbfile.CheckError {
+	damage, isDamage := errors.AsType[*dbfile.CheckError](err)
+	if !isDamage || damage.Stage == dbfile.StageOpen {
+		return nil
+	}
+	return damage
+}
+
+// noteDamage marks a disk as damaged if an error from reading it proves that. An inspection checks only a few pages.
+func (o *observation) noteDamage(name string, err error) {
+	i := slices.IndexFunc(o.disks, func(d lineage.Disk) bool { return d.Name == name })
+	if damage := findDamage(err); damage != nil && i >= 0 {
+		o.disks[i].Log.DBDamage = damage.Error()
+	}
+}
+
 // canSalvage reports whether an error of [diskReader.recoverCopy] is damage that the raft log may make up for.
 func (dr *diskReader) canSalvage(s lineage.Disk, err error) bool {
-	damage, isDamage := errors.AsType[*dbfile.CheckError](err)
-	return isDamage && damage.Stage != dbfile.StageOpen && s.Log.ClusterID != "" && dr.Replay != nil
+	return findDamage(err) != nil && s.Log.ClusterID != "" && dr.Replay != nil
 }
 
 // salvage replaces the copy of a damaged database in dst with one that is built from the member's raft log.

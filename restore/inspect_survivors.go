@@ -133,7 +133,7 @@ func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind s
 	src.from.Write = func(ctx context.Context, dst *os.File, progress func(int64)) error {
 		replayed, doubt, err := dr.recoverCopy(ctx, s, dst, progress)
 		var further []advice.Choice
-		if kind == "survivor" && dr.canSalvage(s, err) {
+		if dr.canSalvage(s, err) {
 			if result, failure := dr.salvage(ctx, src, s, dst); failure != nil {
 				further, err = dr.explainUnsalvaged(s, err, failure)
 			} else {

@@ -263,6 +263,8 @@ func (dr *diskReader) chooseOldDirs(ctx context.Context, of Plan) (*databaseSour
 			ErrNothingToRestore, of.Run, dr.commandLine("list"), dr.commandLine("restore"))
 		return nil, errors.Join(append([]error{err}, unreadable...)...)
 	}
+
+	dr.rankSalvaged(ctx, found, nil)               // its note has advice for present data dirs only
 	found, split := lineage.MostAgreedFirst(found) // a rollback cannot ask
 	src := dr.oldDirSource(of, found[0], found)
 	src.from.Write = func(ctx context.Context, dst *os.File, progress func(int64)) error {
@@ -277,7 +279,8 @@ func (dr *diskReader) chooseOldDirs(ctx context.Context, of Plan) (*databaseSour
 				err = one.from.Write(ctx, dst, progress)
 			}
 			if err == nil {
-				if src.Source = one.Source; split {
+				src.Source, src.isSalvaged = one.Source, one.isSalvaged
+				if split {
 					src.addNote("other members had other data at this raft index, and their dirs are kept")
 				}
 				if len(passed) > 0 {

@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -121,10 +122,11 @@ func (s *Source) fetch(ctx context.Context, db *Database, o OpenOptions) (sum *d
 	case s.opened != nil: // the same bytes in which the point was found
 		return nil, copyTo(ctx, db.File, io.NewSectionReader(s.opened, 0, s.opened.Whole.Size), progress)
 	case s.Manifest == nil:
-		if err := s.Write(ctx, db.File, progress); err != nil {
-			return nil, fmt.Errorf("fetch %s %s: %w", s.Kind, s.ID, err)
+		err := s.Write(ctx, db.File, progress)
+		if _, namesDisk := errors.AsType[*dbfile.CheckError](err); err == nil || namesDisk {
+			return nil, err
 		}
-		return nil, nil
+		return nil, fmt.Errorf("fetch %s %s: %w", s.Kind, s.ID, err)
 	case !own:
 		return nil, s.backups.Fetch(ctx, s.Backup, *s.Manifest, db.File, progress)
 	}

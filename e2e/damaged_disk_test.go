@@ -1,0 +1,99 @@
+package e2e
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// The tests of this file are about restores over damaged data dirs, and the way back from them.
+
+// A rollback is offered only if it can succeed. If it is tried all the same, the restored cluster stays.
+func TestDamagedDiskIsNoWayBack(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 3)
+	s.backup()
+	s.Stop(t)
+	write(t, s.Members[0].DataDir+"/member/snap/db", make([]byte, 1<<15))
+
+	plan := s.typed("requorum repair --plan", command.ExitVerify)
+	if !strings.Contains(plan, "requorum: the database of etcd1 cannot") || !strings.Contains(plan, "--plan --from store") {
+		t.Errorf("the error does not begin with its cause, or its offer lacks --plan:\n%s", plan)
+	}
+	if shown := s.typed("requorum repair --from store --yes", command.ExitOK); strings.Contains(shown, "rollback") {
+		t.Errorf("a rollback is offered:\n%s", shown)
+	}
+
+	restored := s.rows()
+	s.run("rollback", "dcs", "--yes").Exits(t, command.ExitVerify, "nothing was changed", "list dcs")
+	etcdtest.MustEqual(t, restored, s.rows())
+}
+
+// Only a comparison finds damage in the middle of a database. Without a raft log, nothing makes up for it.
+func TestHiddenDamageIsNoWayBack(t *testing.T) {
+	s := newSingleSite(t)
+	s.backup()
+	etcdtest.Put(t, s.Client(t), "/marked", "in the lost page")
+	for i := range 50 {
+		etcdtest.Put(t, s.Client(t), "/large", strings.Repeat("x", 2000+i))
+	}
+	s.Stop(t)
+
+	path := filepath.Join(s.Members[0].DataDir, "member/snap/db")
+	db, page := read(t, path), os.Getpagesize()
+	for at := 0; at < len(db); at += page {
+		if bytes.Contains(db[at:at+page], []byte("in the lost page")) {
+			clear(db[at : at+page])
+		}
+	}
+	write(t, path, db)
+
+	wal := filepath.Join(s.Members[0].DataDir, "member/wal")
+	if err := errors.Join(os.RemoveAll(wal), os.Mkdir(wal, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+
+	if shown := s.typed("requorum restore dcs --from store --yes", command.ExitOK); strings.Contains(shown, "rollback") {
+		t.Errorf("a rollback is offered:\n%s", shown)
+	}
+}
+
+// The only sound database is behind. The raft logs of the others have the last writes.
+func TestRollbackRebuildsFromARaftLog(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.put(1, 3)
+	s.backup()
+	s.Members[2].Stop(t)
+	etcdtest.Put(t, s.Client(t, s.Members[0].ClientURL), "/late", "acknowledged")
+
+	for _, m := range s.Members[:2] {
+		m.Stop(t)
+		if err := os.Remove(filepath.Join(m.DataDir, "member/snap/db")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.run("restore", "dcs", "--from", "store", "--yes").Exits(t, command.ExitOK)
+
+	s.run("rollback", "dcs", "--yes").Exits(t, command.ExitOK, "rebuilt from its complete raft log")
+	s.expectValue("/late", "acknowledged")
+}
+
+// etcd begins a new raft log if its own was deleted, and then never serves. Its database is newer than the backup.
+func TestNewLogDoesNotHideTheDatabase(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+fill() { for i in $(seq 20); do etcdctl put $1$i x; done >/dev/null; }
+PATH=$PATH:`+filepath.Dir(etcdtest.Binary(t, "etcdctl", etcdtest.Latest))+`
+up one 2379; fill a; $init; fill b
+kill $!; wait $! || true; rm one/member/wal/*.wal
+etcd --name one --data-dir $PWD/one --listen-peer-urls http://127.0.0.1:12379 >log 2>&1 &
+for i in $(seq 600); do grep -q "became leader" log && break; sleep .1; done
+REQUORUM_DETAIL= requorum restore dcs --plan`).Exits(t, command.ExitOK, "from the disk of one (40 keys)")
+}
