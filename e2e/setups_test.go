@@ -361,7 +361,7 @@ func TestInitPointsToEarlierBackups(t *testing.T) {
 	inPrivate(t, `
 up one 2379; requorum backup --store b --spool-dir s --allow-tmpfs-spool
 $init 2>&1 | tee shown; $(grep 'requorum list' shown)`).
-		Exits(t, command.ExitOK, "from before init are kept", "2 backups of 2 clusters")
+		Exits(t, command.ExitOK, `name was "default"`, "2 backups of 2 clusters")
 }
 
 // Without --endpoints, restore-keys meets the etcd of this machine, which can be the wrong cluster.

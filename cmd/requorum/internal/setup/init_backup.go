@@ -215,13 +215,18 @@ func noteOtherBackups(ctx context.Context, env *wiring.Env, name string, urls []
 	}
 
 	paths, _ := setup.StoredPaths(ctx, cfg, cfg.Clusters[name]) // this is only a hint
-	hasOthers := slices.ContainsFunc(paths, func(path string) bool {
-		return !slices.ContainsFunc(cfg.Sorted(), func(cl *config.Cluster) bool { return cl.Path == path })
+	others := slices.DeleteFunc(paths, func(path string) bool {
+		return slices.ContainsFunc(cfg.Sorted(), func(cl *config.Cluster) bool { return cl.Path == path })
 	})
-	if !hasOthers {
+	if len(others) == 0 {
 		return
 	}
 
+	found := "The store also has backups of other clusters."
+	if slices.Contains(others, config.DefaultCluster) {
+		found = `Without a configuration, the cluster's name was "default". The backups from that time keep that name.`
+	}
+
 	list := advice.RunGlobal("list").With(advice.Each("--store", urls...)...)
-	env.PrintNote("the backups from before init are kept, but list shows them only with --store:\n  %s", list)
+	env.PrintNote("%s To see them:\n  %s", found, list)
 }
