@@ -182,7 +182,8 @@ func (dr *diskReader) offerOtherSources(ctx context.Context, err error, choices 
 	backups, unlisted := dr.backupRepository().Snapshots(ctx)
 	if unlisted != nil || slices.ContainsFunc(backups, func(s catalog.Snapshot) bool { return !s.Failed() }) {
 		choices = append(choices,
-			advice.Repeat(advice.From("store")).Keeping("the newest backup").Losing(advice.WritesAfter(0)))
+			advice.Repeat(advice.From("store")).Keeping("the newest backup, and the writes saved since").
+				Losing(advice.WritesAfter(0)))
 	}
 	if len(choices) == 0 {
 		choices = append(choices, advice.Repeat(advice.From("file:FILE")).OnlyIf("you have a snapshot, as FILE"))

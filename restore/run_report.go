@@ -384,9 +384,9 @@ func (x reporter) describeWatches() []string {
 		return nil
 	}
 
-	note := "if a client's watches do not resume, restart it"
+	note := "restart a client only if its watches do not resume"
 	if x.Commands.Hook == nil && !x.plan.Hostless { // which can lack a configuration
-		note += " (the setting " + application.HookName + " can do that)"
+		note += " (the setting " + application.HookName + " can do it)"
 	}
 	return []string{note}
 }

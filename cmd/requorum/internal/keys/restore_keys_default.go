@@ -46,7 +46,7 @@ func describeOrigin(t *wiring.Target, p state.Point) string {
 	case p.Kind == state.KindCluster:
 		return "from etcd's history"
 	default:
-		return fmt.Sprintf("from the backups, at revision %d", p.Revision)
+		return fmt.Sprintf("its value at revision %d, from the backups", p.Revision)
 	}
 }
 
