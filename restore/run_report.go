@@ -384,9 +384,9 @@ func (x reporter) describeWatches() []string {
 		return nil
 	}
 
-	note := "restart a client only if its watches do not resume"
+	note := "restart clients whose watches do not resume"
 	if x.Commands.Hook == nil && !x.plan.Hostless { // which can lack a configuration
-		note += " (the setting " + application.HookName + " can do it)"
+		note += " (to automate it, use the setting " + application.HookName + ")"
 	}
 	return []string{note}
 }

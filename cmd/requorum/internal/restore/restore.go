@@ -68,8 +68,8 @@ names the flag that accepts that risk. After an interruption, repeat the same co
 	flags.StringVar(&f.Before, "before", "", "go back to just before the last change of `KEY`")
 	flags.StringVar(&f.From, "from", "",
 		"take the data from this `SOURCE`: \"store\" (the backups), \"store:NAME\" (one store), \"file:PATH\", or "+
-			"\"survivor:MEMBER\" (a member's disk). Without --from: the backups, or a member's disk if the quorum "+
-			"is lost and that disk is newer")
+			"\"survivor:MEMBER\" (a member's disk). The default is the backups; if the quorum is lost, a "+
+			"newer disk is preferred")
 	cli.AddPlan(cmd, &f.Plan, "show what would be done and change nothing")
 	flags.BoolVar(&f.Resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.ReplaceHealthy, "replace-healthy", "",

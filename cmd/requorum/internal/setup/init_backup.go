@@ -224,7 +224,7 @@ func noteOtherBackups(ctx context.Context, env *wiring.Env, name string, urls []
 
 	found := "The store also has backups of other clusters."
 	if slices.Contains(others, config.DefaultCluster) {
-		found = `Without a configuration, the cluster's name was "default". The backups from that time keep that name.`
+		found = `Without a configuration, the cluster's name was "default". Its earlier backups keep that name.`
 	}
 
 	list := advice.RunGlobal("list").With(advice.Each("--store", urls...)...)
