@@ -14,6 +14,14 @@ import (
 
 // The tests of this file are about restores over damaged data dirs, and the way back from them.
 
+func loseRaftLog(t *testing.T, m *etcdtest.Member) {
+	t.Helper()
+	wal := filepath.Join(m.DataDir, "member/wal")
+	if err := errors.Join(os.RemoveAll(wal), os.Mkdir(wal, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // A rollback is offered only if it can succeed. If it is tried all the same, the restored cluster stays.
 func TestDamagedDiskIsNoWayBack(t *testing.T) {
 	s := newSingleSite(t)
@@ -21,6 +29,7 @@ func TestDamagedDiskIsNoWayBack(t *testing.T) {
 	s.backup()
 	s.Stop(t)
 	write(t, s.Members[0].DataDir+"/member/snap/db", make([]byte, 1<<15))
+	loseRaftLog(t, s.Members[0])
 
 	plan := s.typed("requorum repair --plan", command.ExitVerify)
 	if !strings.Contains(plan, "requorum: the database of etcd1 cannot") || !strings.Contains(plan, "--plan --from store") {
@@ -53,15 +62,54 @@ func TestHiddenDamageIsNoWayBack(t *testing.T) {
 		}
 	}
 	write(t, path, db)
-
-	wal := filepath.Join(s.Members[0].DataDir, "member/wal")
-	if err := errors.Join(os.RemoveAll(wal), os.Mkdir(wal, 0o700)); err != nil {
-		t.Fatal(err)
-	}
+	loseRaftLog(t, s.Members[0])
 
 	if shown := s.typed("requorum restore dcs --from store --yes", command.ExitOK); strings.Contains(shown, "rollback") {
 		t.Errorf("a rollback is offered:\n%s", shown)
 	}
+}
+
+// The comparison has rebuilt the missing database, so a rollback can do that, too. Its own undo would find nothing.
+func TestUndoIsOfferedIfItWorks(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 3)
+	s.backup()
+	etcdtest.Put(t, s.Client(t), "/late", "acknowledged")
+	stopAndLoseDatabase := func() {
+		s.Stop(t)
+		if err := os.Remove(filepath.Join(s.Members[0].DataDir, "member/snap/db")); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	stopAndLoseDatabase()
+	if shown := s.typed("requorum restore dcs --from store --yes", command.ExitOK); !strings.Contains(shown, "To undo") {
+		t.Errorf("no rollback is offered:\n%s", shown)
+	}
+
+	stopAndLoseDatabase()
+	loseRaftLog(t, s.Members[0])
+	if shown := s.typed("requorum rollback dcs --discard-writes -y", command.ExitOK); strings.Contains(shown, "To undo") {
+		t.Errorf("an undo is offered:\n%s", shown)
+	}
+	s.expectValue("/late", "acknowledged")
+}
+
+// No row of the old database confirms its raft log, and there is no other way back.
+func TestRollbackWarnsOfAnUnprovenDatabase(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 3)
+	s.backup()
+	etcdtest.Put(t, s.Client(t), "/late", "acknowledged")
+	s.Stop(t)
+	write(t, s.Members[0].DataDir+"/member/snap/db", make([]byte, 1<<15))
+	s.run("restore", "dcs", "--from", "store", "--yes").Exits(t, command.ExitOK)
+
+	shown := strings.Join(strings.Fields(s.typed("requorum rollback dcs --yes", command.ExitOK)), " ")
+	if !strings.Contains(shown, "the rebuilt database is not proven") {
+		t.Errorf("there is no warning:\n%s", shown)
+	}
+	s.expectValue("/late", "acknowledged")
 }
 
 // The only sound database is behind. The raft logs of the others have the last writes.

@@ -174,6 +174,7 @@ func (dr *diskReader) noteDisks(ctx context.Context, plan *Plan, o *observation)
 		s.Log.DBRevision = s.Revision
 		plan.Disks[s.Name] = RaftLog(s.Log)
 	}
+	plan.canSalvage = o.hasSalvagedProbe || slices.ContainsFunc(found, func(d lineage.Disk) bool { return d.Salvaged })
 	return err
 }
 

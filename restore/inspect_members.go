@@ -46,6 +46,8 @@ type observation struct {
 	backedUp []ListedMember
 	// keyless has the results of [observation.hasKeylessDisk], by member.
 	keyless map[string]bool
+	// hasSalvagedProbe means that a comparison has rebuilt a damaged database from its raft log.
+	hasSalvagedProbe bool
 	// logs are the result of [diskReader.survivors] if a diagnosis has read them, or nil.
 	logs []lineage.Disk
 	// disks and unreadable are the result of [diskReader.present], once it was called.

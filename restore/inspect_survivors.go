@@ -26,7 +26,7 @@ type databaseSource struct {
 	// latest is the newest backup, if the source is a survivor or a file.
 	latest *databaseSource
 
-	isNamed    bool // a person has chosen this survivor
+	isNamed    bool // a person has chosen this disk, so a database that is rebuilt from its log needs no proof
 	isSalvaged bool // its damaged database was rebuilt
 	isProbe    bool // it is only read for a comparison, so its failure calls for no other source
 }

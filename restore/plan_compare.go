@@ -175,6 +175,7 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 			best.src = c.disks.survivorSource(c.history, disks[0], disks)
 			known, err := c.open(ctx, best.src)
 			c.o.noteDamage(disks[0].Name, err)
+			c.o.hasSalvagedProbe = err == nil && best.src.isSalvaged
 			if err == nil && c.At+c.From != "" && c.src.Kind != "survivor" {
 				c.groundwork = &best
 				known.doubt = c.compareStopped(ctx, known)

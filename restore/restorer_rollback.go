@@ -269,8 +269,11 @@ func (dr *diskReader) chooseOldDirs(ctx context.Context, of Plan) (*databaseSour
 	src := dr.oldDirSource(of, found[0], found)
 	src.from.Write = func(ctx context.Context, dst *os.File, progress func(int64)) error {
 		var passed []error
-		for _, s := range found {
+		for i, s := range found {
 			one := dr.oldDirSource(of, s, found)
+			isLastResort := !slices.ContainsFunc(found[i+1:], func(d lineage.Disk) bool { return !d.IsDamaged() })
+			one.isNamed = isLastResort // a rollback has no --from, and asks for these dirs
+
 			err := dst.Truncate(0)
 			if err == nil {
 				_, err = dst.Seek(0, io.SeekStart)

@@ -61,6 +61,8 @@ type Plan struct {
 	quoted map[string]error
 	// survivesKill is [observation.survivesKill] at the time of the plan. It is false for a resumed run.
 	survivesKill bool
+	// canSalvage means that a damaged database in Disks was rebuilt while planning. It is false for a resumed run.
+	canSalvage bool
 
 	LastServed Moment                     `json:"last_served"` // for the RPO
 	Ghosts     []Ghost                    `json:"ghosts"`
@@ -279,14 +281,14 @@ func (p *Plan) diskRevision() (revision int64) {
 	return revision
 }
 
-// KeepsUsableData reports whether a restore has seen a data dir that a rollback could go back to.
+// KeepsUsableData reports whether the plan has seen a data dir that a rollback could go back to.
 func (p *Plan) KeepsUsableData() bool {
 	for _, log := range p.Disks {
 		if !log.disk().IsDamaged() {
 			return true
 		}
 	}
-	return false
+	return p.canSalvage
 }
 
 // keptRevision returns a revision that the dirs had when the run kept them, or 0.

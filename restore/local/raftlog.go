@@ -103,7 +103,8 @@ func (p *memberDirs) gatherDisk(ctx context.Context, unit, wal string, req resto
 		f.db.isBlankInUse = err == nil && at.Revision == 1
 
 		// If the log was deleted, etcd begins a new one. That looks like an old disk, although the database has it all.
-		if err == nil && at.Revision > 1 && at.Index > f.log.Index && isLogBefore(ctx, wal, at.Index) {
+		seemsAhead := err == nil && at.Revision > 1 && at.Index > f.log.Index
+		if seemsAhead && isLogBefore(ctx, wal, at.Index) {
 			f.db.position = &at
 		}
 	}

@@ -130,6 +130,8 @@ func (w *Writer) Report(r restore.Report, cluster string) {
 		w.line("%s is replaced, %s.", w.plan.Replace.Member, took)
 	case reverts(w.plan):
 		w.line("%s has its old data dirs back%s.", cluster, w.unstarted)
+	case r.Kind == restore.PlanRollback && !w.canUndo(r):
+		w.line("%s is rolled back, %s.", cluster, took)
 	case r.Kind == restore.PlanRollback:
 		w.line("%s is rolled back, %s. To undo it: %s %s", cluster, took, w.Undo, r.Run)
 	case !w.canUndo(r):
@@ -161,7 +163,7 @@ func (w *Writer) ReportStep(r restore.Report, cluster string) {
 	}
 }
 
-// canUndo reports whether a restore has left something to go back to.
+// canUndo reports whether a run has left something to go back to.
 func (w *Writer) canUndo(r restore.Report) bool {
 	return w.plan.KeepsUsableData() && r.Elsewhere == "" && len(r.Gone) == 0
 }
