@@ -32,7 +32,8 @@ func TestDamagedDiskIsNoWayBack(t *testing.T) {
 	loseRaftLog(t, s.Members[0])
 
 	plan := s.typed("requorum repair --plan", command.ExitVerify)
-	if !strings.Contains(plan, "requorum: the database of etcd1 cannot") || !strings.Contains(plan, "--plan --from store") {
+	beginsWithCause := strings.Contains(plan, "requorum: the database of etcd1 cannot")
+	if !beginsWithCause || !strings.Contains(plan, "--plan --from store") {
 		t.Errorf("the error does not begin with its cause, or its offer lacks --plan:\n%s", plan)
 	}
 	if shown := s.typed("requorum repair --from store --yes", command.ExitOK); strings.Contains(shown, "rollback") {
