@@ -103,7 +103,7 @@ func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind s
 	src := &databaseSource{Source: Source{Kind: kind, Revision: s.Revision, Time: s.Log.Written, Term: s.Log.Term,
 		Index: s.Log.Index},
 		from: &state.Source{Kind: kind, ID: s.Name, ClusterID: s.Log.ClusterID,
-			Last: s.Revision, Size: s.Log.DBBytes},
+			Last: s.Revision, Size: s.Log.DBBytes, NamesDamage: true},
 		serverVersion: s.Log.Version}
 	if s.Server != nil {
 		src.serverVersion, src.from.Size = s.Server.Version, s.Server.DBSize

@@ -123,7 +123,9 @@ func (s *Source) fetch(ctx context.Context, db *Database, o OpenOptions) (sum *d
 		return nil, copyTo(ctx, db.File, io.NewSectionReader(s.opened, 0, s.opened.Whole.Size), progress)
 	case s.Manifest == nil:
 		err := s.Write(ctx, db.File, progress)
-		if _, namesDisk := errors.AsType[*dbfile.CheckError](err); err == nil || namesDisk {
+		_, isDamage := errors.AsType[*dbfile.CheckError](err)
+		isSelfExplanatory := isDamage && s.NamesDamage
+		if err == nil || isSelfExplanatory {
 			return nil, err
 		}
 		return nil, fmt.Errorf("fetch %s %s: %w", s.Kind, s.ID, err)

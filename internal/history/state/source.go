@@ -43,6 +43,8 @@ type Source struct {
 
 	// Write writes the database to the empty file dst, and reports the bytes that it adds. A backup does not need it.
 	Write func(ctx context.Context, dst *os.File, progress func(int64)) error
+	// NamesDamage means that an error of Write about a damaged database says whose database it is.
+	NamesDamage bool
 
 	backups   Fetcher
 	warned    bool              // see [Finder.warnUnsigned]
