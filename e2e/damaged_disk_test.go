@@ -14,6 +14,14 @@ import (
 
 // The tests of this file are about restores over damaged data dirs, and the way back from them.
 
+func stopAndLoseDatabase(t *testing.T, m *etcdtest.Member) {
+	t.Helper()
+	m.Stop(t)
+	if err := os.Remove(filepath.Join(m.DataDir, "member/snap/db")); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func loseRaftLog(t *testing.T, m *etcdtest.Member) {
 	t.Helper()
 	wal := filepath.Join(m.DataDir, "member/wal")
@@ -76,19 +84,13 @@ func TestUndoIsOfferedIfItWorks(t *testing.T) {
 	s.put(1, 3)
 	s.backup()
 	etcdtest.Put(t, s.Client(t), "/late", "acknowledged")
-	stopAndLoseDatabase := func() {
-		s.Stop(t)
-		if err := os.Remove(filepath.Join(s.Members[0].DataDir, "member/snap/db")); err != nil {
-			t.Fatal(err)
-		}
-	}
 
-	stopAndLoseDatabase()
+	stopAndLoseDatabase(t, s.Members[0])
 	if shown := s.typed("requorum restore dcs --from store --yes", command.ExitOK); !strings.Contains(shown, "To undo") {
 		t.Errorf("no rollback is offered:\n%s", shown)
 	}
 
-	stopAndLoseDatabase()
+	stopAndLoseDatabase(t, s.Members[0])
 	loseRaftLog(t, s.Members[0])
 	if shown := s.typed("requorum rollback dcs --discard-writes -y", command.ExitOK); strings.Contains(shown, "To undo") {
 		t.Errorf("an undo is offered:\n%s", shown)
@@ -123,10 +125,7 @@ func TestRollbackRebuildsFromARaftLog(t *testing.T) {
 	etcdtest.Put(t, s.Client(t, s.Members[0].ClientURL), "/late", "acknowledged")
 
 	for _, m := range s.Members[:2] {
-		m.Stop(t)
-		if err := os.Remove(filepath.Join(m.DataDir, "member/snap/db")); err != nil {
-			t.Fatal(err)
-		}
+		stopAndLoseDatabase(t, m)
 	}
 	s.run("restore", "dcs", "--from", "store", "--yes").Exits(t, command.ExitOK)
 
