@@ -278,7 +278,7 @@ func TestOutdatedLogProvesNothing(t *testing.T) {
 	s.Stop(t)
 	tool(t, "rm", "-r", wal)
 	tool(t, "mv", s.dir+"/old", wal)
-	if r := s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "is wal_dir right?"); strings.Contains(r.Stdout,
+	if r := s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "is wal_dir wrong?"); strings.Contains(r.Stdout,
 		"restored to its last entry") {
 		t.Errorf("the old log proves the RPO:\n%s", r)
 	}
@@ -361,7 +361,7 @@ func TestInitPointsToEarlierBackups(t *testing.T) {
 	inPrivate(t, `
 up one 2379; requorum backup --store b --spool-dir s --allow-tmpfs-spool
 $init 2>&1 | tee shown; $(grep 'requorum list' shown)`).
-		Exits(t, command.ExitOK, `name was "default"`, "2 backups of 2 clusters")
+		Exits(t, command.ExitOK, `cluster name "default"`, "2 backups of 2 clusters")
 }
 
 // Without --endpoints, restore-keys meets the etcd of this machine, which can be the wrong cluster.

@@ -195,8 +195,8 @@ func (g Glance) checkSignatures(ctx context.Context, name string, kept []catalog
 			"them", span, trust.Flag), backup.After("reload requorum serve, so that it signs"))
 	}
 	if n := len(slices.DeleteFunc(slices.Clone(kept), survey.IsSigned)); n > 0 {
-		add(Note, fmt.Sprintf("%s from before signing began can be restored only with %s", catalog.Count(n, "backup"),
-			trust.Flag))
+		what := catalog.Count(n, "backup") + " from before signing began can be restored only with " + trust.Flag
+		found = append(found, Finding{Check: SignaturesCheck, State: Note, What: what, NeedsNoAction: true})
 	}
 	add(Proven, "the newest backup is signed")
 	return found

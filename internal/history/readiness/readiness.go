@@ -46,6 +46,8 @@ type Finding struct {
 	What   string        `json:"what"`
 	Offer  *advice.Offer `json:"choices,omitempty"`
 	Err    error         `json:"-"` // that What quotes, or nil
+
+	NeedsNoAction bool `json:"-"` // it is a note about what time resolves
 }
 
 // Offering returns the finding with these choices as its advice.

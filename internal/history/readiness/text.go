@@ -31,9 +31,10 @@ func (p Part) hasNothingToTry() bool {
 	return len(p.Findings) == 1 && p.Findings[0].State == Note && p.Findings[0].Check == AgentsCheck
 }
 
-// HasRemarks reports whether [Result.Write] would add anything to the verdict that a restore would work.
+// HasRemarks reports whether [Result.Write] would add anything of use to the verdict that a restore would work.
 func (r *Result) HasRemarks() bool {
-	hasFindings := func(p Part) bool { return len(p.Shown()) > 0 && !p.hasNothingToTry() }
+	isRemark := func(f Finding) bool { return !f.NeedsNoAction }
+	hasFindings := func(p Part) bool { return slices.ContainsFunc(p.Shown(), isRemark) && !p.hasNothingToTry() }
 	return !r.Ready || len(r.Needs) > 0 || slices.ContainsFunc(r.Parts, hasFindings)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/recovery/summary"
 	"github.com/requorum/requorum/internal/text/setting"
@@ -99,11 +100,7 @@ func PrintBackup(a *cli.App, result backup.Result, err error) error {
 		if m.Sealed() {
 			sealed = "encrypted"
 		}
-		verb := "" // scripts may match the line of a pipe
-		if a.IsBriefScreen() {
-			verb = "took "
-		}
-		fmt.Fprintf(a.Prose(a.Out), "%s: %sbackup %s at revision %d: %s, %s%s, %s\n", cli.ClusterLabel(a, m.Cluster), verb,
+		fmt.Fprintf(a.Prose(a.Out), "%s %s at revision %d: %s, %s%s, %s\n", introduceBackup(a, m.Cluster),
 			m.ID, m.Revision, summary.Keys(m.Keys), catalog.Size(storedBytes(m)), describePlace(a, result.Stores), sealed)
 		return err
 	}
@@ -114,6 +111,20 @@ func PrintBackup(a *cli.App, result backup.Result, err error) error {
 		catalog.Count(m.Keys, "key"),
 		catalog.Size(m.Data.Bytes), catalog.Size(storedBytes(m)), strings.Join(result.Stores, ", "), sealed)
 	return err
+}
+
+// introduceBackup returns the words before the ID of a new backup.
+func introduceBackup(a *cli.App, cluster string) string {
+	isUnnamed := a.UsesFlags() && cluster == config.DefaultCluster
+
+	switch {
+	case !a.IsBriefScreen(): // scripts may match the line of a pipe
+		return cluster + ": backup"
+	case isUnnamed:
+		return "took backup"
+	default:
+		return cli.ClusterLabel(a, cluster) + ": took backup"
+	}
 }
 
 // describePlace returns " in store main", or " in stores main and far". It returns "" for the only store of a person

@@ -39,7 +39,7 @@ func NewInitCommand(env *wiring.Env) *cobra.Command {
 		Long: `Sets up backups: it writes requorum.yaml, checks it, and takes the first backup. It changes nothing in etcd.
 
 Run it on a machine with an etcd member, or give --endpoints. It finds the other members, and inspects them by SSH. It
-asks where to store backups, and whether to encrypt them. The cluster is called etcd unless you give another name.
+asks where to store backups, and whether to encrypt them. A new cluster is called etcd unless you give another name.
 
 It also creates requorum-signing.key, which signs new backups. A restore does not need that file.
 
@@ -112,7 +112,9 @@ func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) err
 		return initAgain(ctx, env, name, f)
 	}
 
-	name = cmp.Or(name, "etcd")
+	// A command line that answers all questions can be a script, which relies on the name.
+	mayAskForName := name == "" && f.Path == "" && f.leavesQuestions()
+	name = cmp.Or(name, initCluster)
 	if err := f.validate(cli.IsTerminal(env.In)); err != nil {
 		return err
 	}
@@ -127,6 +129,12 @@ func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) err
 	if err := f.CompleteURLs(); err != nil {
 		return err
 	}
+	if mayAskForName {
+		if name, err = askForName(ctx, env, found, f); err != nil {
+			return err
+		}
+	}
+
 	d := found.Draft(f.ConfigFlags(name), wiring.Hostname())
 	d.IsForCron = f.cron
 	cfg, err := config.FromFlags(d.Flags)
@@ -244,6 +252,9 @@ func (f *initFlags) refuseTwoEncryptions() error {
 func (f *initFlags) choosesEncryption() bool {
 	return f.encrypt || f.unencrypted || len(f.Recipients) > 0
 }
+
+// leavesQuestions reports whether [askForInit] has something to ask.
+func (f *initFlags) leavesQuestions() bool { return len(f.Stores) == 0 || !f.choosesEncryption() }
 
 // askForInit asks the questions that no flag answers.
 func askForInit(ctx context.Context, a *cli.App, f *initFlags) error {

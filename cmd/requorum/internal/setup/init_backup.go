@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/requorum/requorum/backup"
@@ -14,7 +13,6 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
-	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // firstBackup checks the configuration, has a backup taken with it, and prints what to do next. If a service is
@@ -204,29 +202,4 @@ func checkNewConfig(ctx context.Context, env *wiring.Env) error {
 	}
 	defer func() { env.Out, env.Output = out, output }()
 	return checkConfigTo(ctx, env, depthConnections) // readiness needs a backup
-}
-
-// noteOtherBackups prints how to see the clusters in the stores that the new configuration lacks, such as that of
-// earlier backups by flags. urls are the stores, if flags or an answer have named them.
-func noteOtherBackups(ctx context.Context, env *wiring.Env, name string, urls []string) {
-	cfg, err := env.Load()
-	if err != nil || cfg.Clusters[name] == nil || len(urls) == 0 {
-		return
-	}
-
-	paths, _ := setup.StoredPaths(ctx, cfg, cfg.Clusters[name]) // this is only a hint
-	others := slices.DeleteFunc(paths, func(path string) bool {
-		return slices.ContainsFunc(cfg.Sorted(), func(cl *config.Cluster) bool { return cl.Path == path })
-	})
-	if len(others) == 0 {
-		return
-	}
-
-	found := "The store also has backups of other clusters."
-	if slices.Contains(others, config.DefaultCluster) {
-		found = `Without a configuration, the cluster's name was "default". Its earlier backups keep that name.`
-	}
-
-	list := advice.RunGlobal("list").With(advice.Each("--store", urls...)...)
-	env.PrintNote("%s To see them:\n  %s", found, list)
 }

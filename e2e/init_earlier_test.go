@@ -1,0 +1,49 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
+)
+
+// Backups by flags have the cluster name default. The retention of init may delete them only if a person agrees.
+func TestInitAfterBackupsByFlags(t *testing.T) {
+	t.Parallel()
+	const question = "manage the existing backups"
+
+	for name, c := range map[string]struct {
+		backupFlags, initFlags, answers string
+		asks                            bool
+		listed                          string
+	}{
+		"yes":            {answers: "y yes", asks: true, listed: `2 backups of cluster "default"`},
+		"no":             {answers: "y no", asks: true, listed: "2 backups of 2 clusters"},
+		"only Enter":     {answers: "y ''", asks: true, listed: "2 backups of 2 clusters"},
+		"a script":       {initFlags: "--encrypt", answers: "yes", listed: "2 backups of 2 clusters"},
+		"a name":         {initFlags: "etcd", answers: "y yes", listed: "2 backups of 2 clusters"},
+		"another etcd":   {backupFlags: "--endpoints 127.0.0.1:2479", answers: "y yes", listed: "2 backups of 2 clusters"},
+		"an earlier key": {backupFlags: "--recipient $key", answers: "y yes", listed: "2 backups of 2 clusters"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			need.Programs(t, "script")
+
+			r := inPrivate(t, `
+up one 2379; up two 2479; flags='--store b --spool-dir s --allow-tmpfs-spool'
+key=$(requorum keygen -f other.key 2>&1 | grep -o -m 1 'age1[a-z0-9]*')
+requorum backup $flags `+c.backupFlags+`
+printf '%s\n' `+c.answers+` |
+	script -qec "stty cols 80; REQUORUM_DETAIL= requorum init $flags --endpoints 127.0.0.1:2379 `+c.initFlags+`" /dev/null
+requorum list --store b`).Exits(t, command.ExitOK, c.listed)
+
+			if strings.Contains(r.Stdout, question) != c.asks {
+				t.Errorf("whether init asks must be %v:\n%s", c.asks, r.Stdout)
+			}
+			if strings.Contains(r.Stdout, "--allow-unsigned") {
+				t.Errorf("init shows a note that needs no action:\n%s", r.Stdout)
+			}
+		})
+	}
+}
