@@ -145,3 +145,34 @@ etcd --name one --data-dir $PWD/one --listen-peer-urls http://127.0.0.1:12379 >l
 for i in $(seq 600); do grep -q "became leader" log && break; sleep .1; done
 REQUORUM_DETAIL= requorum restore dcs --plan`).Exits(t, command.ExitOK, "from the disk of one (40 keys)")
 }
+
+// The command that replace-member suggests also saves a dir whose database must be rebuilt.
+func TestPruneRebuildsFromARaftLog(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.put(1, 3)
+	s.backup()
+	lost := s.Members[2]
+	etcdtest.Put(t, s.Client(t, lost.ClientURL), "/late", "in no backup")
+
+	stopAndLoseDatabase(t, lost)
+	s.run("replace-member", "dcs", lost.Name, "--yes").Exits(t, command.ExitOK, "if its damaged database can be rebuilt")
+
+	pruned := s.run("runs", "prune", "dcs").Exits(t, command.ExitOK, "saved as backup ")
+	_, saved, _ := strings.Cut(pruned.Stdout, "saved as backup ")
+	s.run("get", "dcs", "/late", "--at", strings.TrimSpace(saved)).Exits(t, command.ExitOK, "in no backup")
+}
+
+// A restore of a cluster that serves would be refused, so it is no advice.
+func TestRollbackWithoutOldDirsOffersTheList(t *testing.T) {
+	s := newSingleSite(t)
+	s.backup()
+	s.Kill(t)
+	s.Members[0].Wipe(t)
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK)
+
+	shown := s.typed("requorum rollback dcs --yes", command.ExitNothing)
+	if !strings.Contains(shown, "list dcs\n") || strings.Contains(shown, "restore dcs") {
+		t.Errorf("it offers something else than the list:\n%s", shown)
+	}
+}

@@ -154,7 +154,8 @@ func TestPruneAfterReplacedMember(t *testing.T) {
 	}
 	whole := read(t, files[0])
 	write(t, files[0], make([]byte, len(whole)))
-	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "what cannot be read on "+away.Name, "--discard-writes")
+	s.run("runs", "prune", "dcs").
+		Exits(t, command.ExitRefused, "the database of "+away.Name+" cannot be read", "--discard-writes")
 	write(t, files[0], whole)
 	logs, err := filepath.Glob(away.DataDir + ".before-*/member/wal/*.wal")
 	if err != nil || len(logs) != 1 {
@@ -222,8 +223,18 @@ func TestPruneKeepsALogWithoutDataDir(t *testing.T) {
 	s.replace("data_dir:", "wal_dir: "+wal+", data_dir:")
 	s.lose()
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "its complete raft log")
-	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "the file is missing")
-	s.run("runs", "prune", "dcs", "--discard-writes").Exits(t, command.ExitOK, "removed "+wal+".before-")
+
+	logs, err := filepath.Glob(wal + ".before-*/*.wal")
+	if err != nil || len(logs) != 1 {
+		t.Fatalf("raft logs %q, %v", logs, err)
+	}
+	whole := read(t, logs[0])
+	write(t, logs[0], slices.Concat(make([]byte, 512), whole[512:]))
+	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "the file is missing", "--discard-writes")
+
+	// The backup after the restore has all that the log has.
+	write(t, logs[0], whole)
+	s.run("runs", "prune", "dcs").Exits(t, command.ExitOK, "removed "+wal+".before-")
 }
 
 // A backup that expire is about to delete is no copy of an old data dir.

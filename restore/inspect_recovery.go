@@ -156,13 +156,12 @@ func writerOf(ctx context.Context, m Placed, s lineage.Disk) dbfile.Writer {
 	}}
 }
 
-// open is openBriefly for the data of a member, with what only its raft log has.
+// open is openBriefly for the data of a member, with what only its raft log has. A damaged database is rebuilt, if
+// the result can be proven.
 func (dr *diskReader) open(ctx context.Context, s lineage.Disk) (db *state.Database, remove func(), err error) {
-	return dr.spool.openBriefly(ctx, &state.Source{Kind: "data dir of", ID: s.Name,
-		Write: func(ctx context.Context, dst *os.File, progress func(int64)) error {
-			_, _, err := dr.recoverCopy(ctx, s, dst, progress)
-			return err
-		}})
+	const kind = "data dir of"
+	recovered := dr.recoveredSource(s, nil, kind).from
+	return dr.spool.openBriefly(ctx, &state.Source{Kind: kind, ID: s.Name, Write: recovered.Write, NamesDamage: true})
 }
 
 type progressWriter struct {

@@ -211,9 +211,14 @@ func (pl *planner) readReplaced(ctx context.Context, plan *Plan, o *observation)
 	}
 	d := disks[0]
 	if d.MaxRevision() > 1 {
-		plan.Notes = append(plan.Notes, fmt.Sprintf("the old data of %s is kept, and may have changes that the "+
-			"cluster lacks: %s compares it, and saves them", d.Name, pl.commandLine("runs prune")))
+		note := fmt.Sprintf("the old data of %s is kept, and may have changes that the cluster lacks: %s compares it, "+
+			"and saves them", d.Name, pl.commandLine("runs prune"))
+		if d.IsDamaged() {
+			note += ", if its damaged database can be rebuilt"
+		}
+		plan.Notes = append(plan.Notes, note)
 	}
+
 	hasUnapplied := d.Log.DBIndex < d.Log.Change && d.Log.Change <= d.Log.Commit
 	logDecides := hasUnapplied && served > 0 && d.Revision <= served && d.MaxRevision() > served
 	if !logDecides || pl.ReplaceHealthy == d.Name {

@@ -208,8 +208,13 @@ func (d *dirSaver) saveDirs(ctx context.Context, of Plan, onlyCompare bool) (map
 	}
 	states, errs, err := inspectMembers(ctx, d.r.targets(), InspectRequest{Run: of.Run, Log: true})
 	for name, s := range states {
-		if l := s.Log; l != nil && s.Before != "" && l.Problem+l.Damage != "" {
+		_, isCompared := copies[name]
+		switch l := s.Log; {
+		case l == nil, s.Before == "":
+		case l.Problem+l.Damage != "":
 			s.Unsavable = "a raft log that cannot be read to its end (" + cmp.Or(l.Problem, l.Damage) + ")"
+		case l.DBMissing && !isCompared:
+			s.Unsavable = "a raft log whose database is missing"
 		}
 		if s.Unsavable != "" && copies[name].err == nil {
 			copies[name] = dirCopy{unsaved: "data outside of the database", err: errors.New(s.Unsavable)}
@@ -221,7 +226,7 @@ func (d *dirSaver) saveDirs(ctx context.Context, of Plan, onlyCompare bool) (map
 func (d *dirSaver) saveDir(ctx context.Context, of Plan, s lineage.Disk, onlyCompare bool) dirCopy {
 	dir, remove, err := d.r.disks.open(ctx, s)
 	if err != nil {
-		return dirCopy{unsaved: "what cannot be read", err: err}
+		return dirCopy{unsaved: "the data", err: err}
 	}
 	defer remove()
 	print := fingerprint{dir.Whole.HashKV, dir.Whole.AuthHash}

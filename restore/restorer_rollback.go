@@ -258,10 +258,11 @@ func (dr *diskReader) chooseOldDirs(ctx context.Context, of Plan) (*databaseSour
 		return nil, err
 	}
 	if len(found) == 0 {
-		err := fmt.Errorf("%w: run %s kept no database on any member, so there is nothing to go back to. If they were "+
-			"pruned, %s names the backup that has them, for --at; otherwise restore the newest data with %s",
-			ErrNothingToRestore, of.Run, dr.commandLine("list"), dr.commandLine("restore"))
-		return nil, errors.Join(append([]error{err}, unreadable...)...)
+		err := fmt.Errorf("%w: no member has a database from before run %s", ErrNothingToRestore, of.Run)
+		return nil, &advice.Error{
+			Err:   errors.Join(append([]error{err}, unreadable...)...),
+			Offer: advice.Of(dr.offerEarlierStates()),
+		}
 	}
 
 	dr.rankSalvaged(ctx, found, nil)               // its note has advice for present data dirs only
@@ -303,10 +304,13 @@ func (dr *diskReader) chooseOldDirs(ctx context.Context, of Plan) (*databaseSour
 
 // explainUnreadOldDirs returns the error of a rollback that could read none of the old data dirs.
 func (dr *diskReader) explainUnreadOldDirs(err error) error {
-	list := advice.Choice{Command: dr.command("list")}.OnlyIf("the old data is damaged").
-		Noting("shows the earlier states that restore --at can go back to")
 	err = fmt.Errorf("no old data dir could be read, so nothing was changed: %w", err)
-	return &advice.Error{Err: err, Offer: advice.Of(list)}
+	return &advice.Error{Err: err, Offer: advice.Of(dr.offerEarlierStates().OnlyIf("the old data is damaged"))}
+}
+
+// offerEarlierStates returns what is left if a rollback is impossible. The list includes what runs prune has saved.
+func (dr *diskReader) offerEarlierStates() advice.Choice {
+	return advice.Choice{Command: dr.command("list")}.Noting("shows the earlier states that restore --at can go back to")
 }
 
 // oldDirSource returns the old data dir of one member as a source.

@@ -57,11 +57,7 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 		return err
 	}
 
-	verdict := judgeDisk(facts)
-	s.Log, s.EntrySum = describeDisk(facts, verdict), facts.entrySum
-	if isKept && verdict.db == dbMissing {
-		s.Unsavable = "a raft log whose database is missing"
-	}
+	s.Log, s.EntrySum = describeDisk(facts, judgeDisk(facts)), facts.entrySum
 	return nil
 }
 

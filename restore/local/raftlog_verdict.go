@@ -132,7 +132,7 @@ func describeDisk(f diskFacts, v diskVerdict) *restore.RaftLog {
 	case logDamaged:
 		l.Damage = f.log.Damage
 	case logBehindDB:
-		l.Damage = fmt.Sprintf("it ends at index %d, and the database has %d: is wal_dir right?",
+		l.Damage = fmt.Sprintf("it ends at index %d, and the database has %d: was it deleted, or is wal_dir wrong?",
 			f.log.Index, f.db.position.Index)
 	}
 

@@ -183,8 +183,13 @@ func judge(backup, result dbfile.Agreement) error {
 // the cause of the outage.
 type failures []error
 
+// Error names [ErrUnproven] once, because it is a fact about the damaged file and not about an attempt.
 func (f failures) Error() string {
-	return strings.ReplaceAll(errors.Join(f...).Error(), "\n", "; ")
+	reasons := slices.DeleteFunc(slices.Clone(f), func(err error) bool { return errors.Is(err, ErrUnproven) })
+	if len(reasons) < len(f) {
+		reasons = slices.Insert(reasons, 0, ErrUnproven)
+	}
+	return strings.ReplaceAll(errors.Join(reasons...).Error(), "\n", "; ")
 }
 
 func (f failures) Is(target error) bool {

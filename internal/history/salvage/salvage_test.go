@@ -2,6 +2,7 @@ package salvage
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
@@ -26,5 +27,18 @@ func TestJudge(t *testing.T) {
 		if got := judge(c.backup, c.result); !errors.Is(got, c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
+	}
+}
+
+func TestUnprovenIsNamedOnce(t *testing.T) {
+	err := failures{
+		fmt.Errorf("with the log alone, %w", ErrUnproven),
+		errors.New("with backup b2, the store does not answer"),
+		fmt.Errorf("with backup b1, %w", ErrUnproven),
+	}
+
+	want := ErrUnproven.Error() + "; with backup b2, the store does not answer"
+	if err.Error() != want || !errors.Is(err, ErrUnproven) {
+		t.Errorf("got %q, want %q", err, want)
 	}
 }

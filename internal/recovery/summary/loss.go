@@ -72,6 +72,7 @@ func (w *Writer) describeEffect(loss decide.Loss) {
 		} else {
 			w.line("  Writes may be lost: %s.", e.Doubt)
 		}
+	case e.IsClean() && loss.Gap != "": // the warning of the gap follows
 	case e.LostAfter > 0: // describeLaterWrites has named these writes
 		counted := *e
 		counted.LostAfter = 0

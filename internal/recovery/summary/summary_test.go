@@ -85,6 +85,25 @@ func TestPlanWithoutGoneMachines(t *testing.T) {
 	}
 }
 
+func TestGapExcludesTheClaimOfNoLoss(t *testing.T) {
+	p, _ := plainRestore(1)
+	p.Kind, p.Source.Kind, p.Effect = restore.PlanRollback, "before", new(effect.Finding).Summarize()
+	p.LastServed.Kind = restore.MomentServing
+	describe := func() string {
+		var out strings.Builder
+		(&Writer{Out: &out, Now: taken}).Plan(p)
+		return out.String()
+	}
+
+	if text := describe(); !strings.Contains(text, "loses nothing") {
+		t.Errorf("the result of the comparison is missing:\n%s", text)
+	}
+	p.Source.Gap = "too few raft logs"
+	if text := describe(); strings.Contains(text, "loses nothing") {
+		t.Errorf("the plan contradicts its warning:\n%s", text)
+	}
+}
+
 func TestNoWarningIsLeftOut(t *testing.T) {
 	for _, scopes := range []int{2, 50} {
 		count := 0
