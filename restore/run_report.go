@@ -384,9 +384,9 @@ func (x reporter) describeWatches() []string {
 		return nil
 	}
 
-	note := "restart clients whose watches do not resume"
+	note := "if an application no longer sees changes in etcd, restart it"
 	if x.Commands.Hook == nil && !x.plan.Hostless { // which can lack a configuration
-		note += " (to automate it, use the setting " + application.HookName + ")"
+		note += " (the setting " + application.HookName + " can do that for you)"
 	}
 	return []string{note}
 }

@@ -65,6 +65,12 @@ func (r *Repository) Fetch(ctx context.Context, snap catalog.Snapshot, m catalog
 // each copy that it tries. After success, the last Hash has the whole database.
 func (r *Repository) FetchHashed(ctx context.Context, snap catalog.Snapshot, m catalog.Manifest, dst *os.File,
 	newHash func() Hash, progress func(n int64)) error {
+	if m.Sealed() {
+		if _, err := r.identities(); err != nil { // this fails for every backup
+			return err
+		}
+	}
+
 	if err := preallocate(dst, m.Data.Bytes); err != nil {
 		return fmt.Errorf("fetch %s: %s needs %d bytes: %w", snap.ID, dst.Name(), m.Data.Bytes, err)
 	}

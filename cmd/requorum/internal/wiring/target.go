@@ -21,6 +21,7 @@ import (
 	"github.com/requorum/requorum/internal/recovery/summary"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/internal/upkeep/agentfacts"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
@@ -148,7 +149,12 @@ func (t *Target) Identities() (ids []age.Identity, err error) {
 	} else {
 		ids, err = seal.ReadIdentities(string(t.Cluster.IdentityFile))
 	}
-	if err != nil {
+
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, keyError{cli.Usage("the key that decrypts the backups of %s is missing: %s does not exist",
+			safetext.Cluster(t.Cluster.Name), t.Cluster.IdentityFile), err}
+	case err != nil:
 		return nil, keyError{cli.Usage("cluster %s: %v", t.Cluster.Name, err), err}
 	}
 	return ids, nil
