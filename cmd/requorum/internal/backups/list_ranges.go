@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/recovery/summary"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -162,11 +163,20 @@ func describeNewestTimes(ranges catalog.Ranges, now time.Time) (texts []string) 
 	for i, r := range shown {
 		text := describeTimes(r, now)
 		if i == len(shown)-1 {
-			text += " (" + summary.Ago(r.Until, now) + ")"
+			text += " (" + describeEndAge(r, now) + ")"
 		}
 		texts = append(texts, text)
 	}
 	return texts
+}
+
+// describeEndAge returns how long ago a range has ended. The usual delay of the capture must not look like a lag.
+func describeEndAge(r catalog.Range, now time.Time) string {
+	const usualDelay = 3 * time.Duration(config.DefaultCapture)
+	if now.Sub(r.Until) <= usualDelay {
+		return "just now"
+	}
+	return summary.Ago(r.Until, now)
 }
 
 func newestRanges(ranges catalog.Ranges) catalog.Ranges {

@@ -57,7 +57,7 @@ Exit code 3 means that a key was left out, because it changed during the run or 
 		Example: `  requorum restore-keys /app/db_host
   requorum restore-keys /app/db_host --store /mnt/backups
   requorum restore-keys --prefix /app/ --at "2h ago"
-  requorum restore-keys prod /app/db_host --at "2h ago" --overwrite --yes`,
+  requorum restore-keys prod --prefix /app/ --at "2h ago" --overwrite --yes`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			flagsNameKeys := len(f.Prefixes)+len(f.keys) > 0 || f.undo != ""
 			if len(args) == 1 && !flagsNameKeys && !f.all && isNoCluster(env.App, cmd, args[0]) {
@@ -90,7 +90,7 @@ Exit code 3 means that a key was left out, because it changed during the run or 
 	flags.Lookup("at").Usage = "take the values from this `POINT`: a revision, a moment such as \"2h ago\", or a " +
 		"backup ID"
 	flags.BoolVar(&f.Overwrite, "overwrite", false,
-		"also put back overwritten keys (not needed if you name one key and confirm at the prompt)")
+		"with several keys or --yes: put back changed keys too, not only deleted ones")
 	flags.BoolVar(&f.Exact, "exact", false, "like --overwrite, and also delete keys that did not exist at that time")
 	flags.StringVar(&f.undo, "undo", "", "undo the restore-keys run that printed this `ID`")
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept keys from a backup of another cluster")

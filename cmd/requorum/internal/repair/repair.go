@@ -76,7 +76,7 @@ After an interruption, repeat the same command.`,
 	flags.StringVar(&f.from, "from", "", "`SOURCE` if a restore is needed, such as file:PATH for a snapshot of etcdctl")
 	wiring.AddGone(flags, &f.gone)
 	flags.StringArrayVar(&f.answers.Fenced, "fenced", nil,
-		"member `NAME` is on a new machine, and you guarantee that its old one stays off; may be repeated")
+		"member `NAME` has moved to a new machine, and you guarantee that the old one stays off; may be repeated")
 	flags.StringArrayVar(&f.answers.GivenUp, "accept-unverified", nil,
 		"accept the loss of PostgreSQL data that only the lost nodes of Patroni cluster `SCOPE` had; may be repeated")
 	flags.StringArrayVar(&f.successors, "successor", nil,

@@ -38,8 +38,8 @@ With --data-dir, it needs no configuration, root or SSH, and CLUSTER is optional
 
 With several members or with Patroni, run step 1 on one host only. It prints what to run on each host.
 
-If a restore has a risk that you could avoid, such as replacing a healthy cluster, it refuses with exit code 14. It then
-names the flag that accepts that risk. After an interruption, repeat the same command.`,
+It refuses a risky restore, such as one over a healthy cluster, with exit code 14. It then names the flag that accepts
+the risk. After an interruption, repeat the same command.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
 				return cli.Usage("to restore backup %s: %s", args[1], env.Mention("restore", args[0], "--at", args[1]))
@@ -68,8 +68,8 @@ names the flag that accepts that risk. After an interruption, repeat the same co
 	flags.StringVar(&f.Before, "before", "", "go back to just before the last change of `KEY`")
 	flags.StringVar(&f.From, "from", "",
 		"take the data from this `SOURCE`: \"store\" (the backups), \"store:NAME\" (one store), \"file:PATH\", or "+
-			"\"survivor:MEMBER\" (a member's disk). The default is the backups; if the quorum is lost, a "+
-			"newer disk is preferred")
+			"\"survivor:MEMBER\" (a member's data dir). Default: the backups, unless the quorum is lost and "+
+			"a member has more recent data")
 	cli.AddPlan(cmd, &f.Plan, "show what would be done and change nothing")
 	flags.BoolVar(&f.Resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.ReplaceHealthy, "replace-healthy", "",

@@ -39,9 +39,10 @@ func NewInitCommand(env *wiring.Env) *cobra.Command {
 		Long: `Sets up backups: it writes requorum.yaml, checks it, and takes the first backup. It changes nothing in etcd.
 
 Run it on a machine with an etcd member, or give --endpoints. It finds the other members, and inspects them by SSH. It
-asks where to store backups, and whether to encrypt them. A new cluster is called etcd unless you give another name.
+asks where to store backups, and whether to encrypt them. Without CLUSTER, it chooses the name.
 
-It also creates requorum-signing.key, which signs new backups. A restore does not need that file.
+It creates two keys. requorum.key decrypts backups, if you encrypt them; a restore needs it. requorum-signing.key only
+signs new backups.
 
 If you run init as root, and requorum is installed from its deb or rpm package, it writes /etc/requorum/requorum.yaml
 and enables the systemd service. It asks before it lets that service read the store's credentials and etcd's TLS files.
