@@ -39,7 +39,8 @@ var ownFlagGroups = map[string][]flagGroup{
 		{"A copy of the cluster", []string{"as", "members"}},
 	},
 	"requorum restore-keys": {
-		{"Flags", []string{"plan", "at", "key", "prefix", "all-keys", "overwrite", "exact", "undo", "yes"}},
+		{"Flags", []string{"plan", "at", "undo"}},
+		{"For several keys, and for scripts", []string{"key", "prefix", "all-keys", "overwrite", "exact", "yes"}},
 		{"Without a configuration", []string{"store", "endpoints", "path"}},
 		{onRequest, []string{"other-cluster", "allow-unsigned", "ignore-quota"}},
 	},

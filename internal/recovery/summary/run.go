@@ -95,7 +95,7 @@ func (w *Writer) describeData(r restore.Report) {
 		return c.Name == "content" && c.Status == restore.CheckOK
 	})
 	if isVerified && r.Bump > 0 {
-		w.line("  ok  the revision was raised by about %.0f billion, as usual, to stay above any that clients have seen",
+		w.line("  ok  the revision was raised by about %.0f billion, because clients expect that it never decreases",
 			float64(r.Bump)/1e9)
 	}
 

@@ -90,13 +90,13 @@ Exit code 3 means that a key was left out, because it changed during the run or 
 	flags.Lookup("at").Usage = "take the values from this `POINT`: a revision, a moment such as \"2h ago\", or a " +
 		"backup ID"
 	flags.BoolVar(&f.Overwrite, "overwrite", false,
-		"with several keys or --yes: put back changed keys too, not only deleted ones")
+		"also put back the changed keys, not only the deleted ones")
 	flags.BoolVar(&f.Exact, "exact", false, "like --overwrite, and also delete keys that did not exist at that time")
 	flags.StringVar(&f.undo, "undo", "", "undo the restore-keys run that printed this `ID`")
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept keys from a backup of another cluster")
 	flags.BoolVar(&f.IgnoreQuota, "ignore-quota", false, "write the keys even if they could fill etcd's quota")
 	cli.AddPlan(cmd, &f.dryRun, "only show what would be written")
-	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask; requires the CLUSTER argument")
+	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask. This needs CLUSTER. Changed keys are skipped unless you add --overwrite")
 	f.from.AddCluster(cmd)
 	return cmd
 }

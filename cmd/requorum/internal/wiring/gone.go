@@ -14,7 +14,7 @@ import (
 // AddGone adds --gone.
 func AddGone(flags *pflag.FlagSet, gone *[]string) {
 	flags.StringArrayVar(gone, "gone", nil,
-		"continue without member `NAME` and its Patroni node; its machine is lost, and stays off; may be repeated")
+		"continue without member `NAME` and its Patroni node, which must never come back; may be repeated")
 }
 
 // ApplyGone adds the flags for which --gone stands, and says what it gives up.

@@ -42,7 +42,7 @@ func (f *scopeFlags) add(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.patroniConfig, "patroni-config", nil,
 		"`SCOPE=FILE` with the settings of a Patroni scope, such as a node's patroni.dynamic.json; may be repeated")
 	flags.BoolVar(&f.openPaused, "open-paused", false,
-		"open etcd to clients, but pause each Patroni cluster that is not in requorum.yaml, until you run patronictl resume")
+		"pause each Patroni cluster that is not in requorum.yaml, until you run patronictl resume")
 }
 
 func (f *scopeFlags) addAcceptUnverified(flags *pflag.FlagSet) {
