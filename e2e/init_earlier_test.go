@@ -11,12 +11,14 @@ import (
 // Backups by flags have the cluster name default. The retention of init may delete them only if a person agrees.
 func TestInitAfterBackupsByFlags(t *testing.T) {
 	t.Parallel()
-	const question = "manage the existing backups"
+	const question = "also manage that backup"
+	const serveBriefly = `requorum serve $flags 2>served &
+for i in $(seq 600); do ls b/default/runs | grep -q watch && break; sleep .1; done; kill $!; wait $!`
 
 	for name, c := range map[string]struct {
-		backupFlags, initFlags, answers string
-		asks                            bool
-		listed                          string
+		backupFlags, then, initFlags, answers string
+		asks, warns                           bool
+		listed                                string
 	}{
 		"yes":            {answers: "y yes", asks: true, listed: `2 backups of cluster "default"`},
 		"no":             {answers: "y no", asks: true, listed: "2 backups of 2 clusters"},
@@ -25,6 +27,10 @@ func TestInitAfterBackupsByFlags(t *testing.T) {
 		"a name":         {initFlags: "etcd", answers: "y yes", listed: "2 backups of 2 clusters"},
 		"another etcd":   {backupFlags: "--endpoints 127.0.0.1:2479", answers: "y yes", listed: "2 backups of 2 clusters"},
 		"an earlier key": {backupFlags: "--recipient $key", answers: "y yes", listed: "2 backups of 2 clusters"},
+		"cron":           {then: "requorum backup $flags", answers: "y yes", listed: "3 backups of 2 clusters"},
+		"serve":          {then: serveBriefly, answers: "y yes", listed: "backups of 2 clusters"},
+		"cron of the same name": {then: "requorum backup $flags", initFlags: "default", answers: "y", warns: true,
+			listed: `3 backups of cluster "default"`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -34,12 +40,16 @@ func TestInitAfterBackupsByFlags(t *testing.T) {
 up one 2379; up two 2479; flags='--store b --spool-dir s --allow-tmpfs-spool'
 key=$(requorum keygen -f other.key 2>&1 | grep -o -m 1 'age1[a-z0-9]*')
 requorum backup $flags `+c.backupFlags+`
+`+c.then+`
 printf '%s\n' `+c.answers+` |
 	script -qec "stty cols 80; REQUORUM_DETAIL= requorum init $flags --endpoints 127.0.0.1:2379 `+c.initFlags+`" /dev/null
 requorum list --store b`).Exits(t, command.ExitOK, c.listed)
 
 			if strings.Contains(r.Stdout, question) != c.asks {
 				t.Errorf("whether init asks must be %v:\n%s", c.asks, r.Stdout)
+			}
+			if strings.Contains(r.Stdout, "the earlier backups of") != c.warns {
+				t.Errorf("whether init warns must be %v:\n%s", c.warns, r.Stdout)
 			}
 			if strings.Contains(r.Stdout, "--allow-unsigned") {
 				t.Errorf("init shows a note that needs no action:\n%s", r.Stdout)

@@ -66,28 +66,6 @@ func NewestConfigured(ctx context.Context, repo *repository.Repository, skipped 
 		catalog.Count(len(snaps), "backup"))
 }
 
-// CountPlainBackups returns the number of backups in a repository, if the newest is of this cluster, and was taken by
-// flags without encryption. Otherwise, and if the repository cannot be read, it returns 0.
-func (c *Cluster) CountPlainBackups(ctx context.Context, repo *repository.Repository) int {
-	snaps, err := repo.Snapshots(ctx)
-	backups := slices.DeleteFunc(snaps, func(s catalog.Snapshot) bool { return s.Imported })
-	if err != nil || len(backups) == 0 {
-		return 0
-	}
-
-	newest, err := repo.Manifest(ctx, backups[len(backups)-1])
-	if err != nil {
-		return 0
-	}
-
-	isOwn := c.fingerprint != "" && fingerprintIn(newest) == c.fingerprint
-	isOfConfiguration := newest.Signature != "" || len(newest.Config) > 0
-	if !isOwn || isOfConfiguration || newest.Sealed() {
-		return 0
-	}
-	return len(backups)
-}
-
 // usesStores reports whether a recovered configuration has its backups where the configuration found has them. It asks
 // no store, because the recovered one is not trusted. It is false if recovered is nil.
 func usesStores(recovered, found *config.Config) bool {

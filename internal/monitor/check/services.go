@@ -17,8 +17,10 @@ const (
 	twoServices = "two_services"
 )
 
+// WatchRecords is the kind of the records that only serve writes.
+const WatchRecords = "watch"
+
 const (
-	watchRecords   = "watch"           // the kind of the records that only serve writes
 	recordsSince   = 150 * time.Minute // each service records the revision once an hour
 	changesSince   = 10 * time.Minute
 	recentRevision = 1000 // how far back the captured changes are listed
@@ -43,7 +45,7 @@ func (t Target) FindServices(ctx context.Context, c *Result) (seen []changes.Sig
 	}
 
 	if len(seen) == 0 {
-		records, _ := repo.RunsOf(ctx, watchRecords, time.Now().Add(-recordsSince)) // check reports such a store
+		records, _ := repo.RunsOf(ctx, WatchRecords, time.Now().Add(-recordsSince)) // check reports such a store
 		for _, r := range records {
 			seen = append(seen, changes.Sighting{Machine: r.Host, Time: r.Started})
 		}

@@ -27,6 +27,7 @@ func firstBackup(ctx context.Context, env *wiring.Env, result initialized, f ini
 		return checked
 	}
 	noteOtherBackups(ctx, env, result.Cluster, f.Stores)
+	warnOfEarlierJob(ctx, env, result.Cluster)
 
 	b, err := startBackups(ctx, env, result.Cluster, f)
 	if b.ID == "" {

@@ -2,14 +2,13 @@ package setup
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/text/advice"
-	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // This file is about the backups that the stores had before init.
@@ -17,49 +16,64 @@ import (
 // initCluster is the name that init gives a cluster. Backups by flags have [config.DefaultCluster].
 const initCluster = "etcd"
 
-const earlierBackupsQuestion = `The store already has %s of this cluster.
-Should this setup also manage the existing backups?
-  If yes, they are listed with the new ones, and deleted when they get old.
-  If no, they are listed separately, and never deleted.
-Manage them?`
+const firstTryQuestion = `The store already has one backup of this cluster.
+Should this setup also manage that backup?
+  If yes, it is listed with the new ones, and deleted when it gets old.
+  If no, it is listed separately, and never deleted.
+Manage it?`
 
-// askForName returns the name of a cluster that the command line has not named. That of its earlier backups needs a
-// person's consent, because the retention of the configuration then deletes them.
+// askForName returns the name of a cluster that the command line has not named. That of an earlier backup needs a
+// person's consent, because the retention of the configuration then deletes the backup.
 func askForName(ctx context.Context, env *wiring.Env, found *setup.Cluster, f initFlags) (string, error) {
-	earlier := countEarlierBackups(ctx, env, found, f)
-	if earlier == 0 {
+	if !findUnnamedBackups(ctx, env, f.Stores).IsFirstTry(found) {
 		return initCluster, nil
 	}
 
-	agrees, err := askYes(ctx, env.App, fmt.Sprintf(earlierBackupsQuestion, catalog.Count(earlier, "backup")))
+	agrees, err := askYes(ctx, env.App, firstTryQuestion)
 	if agrees {
 		return config.DefaultCluster, err
 	}
 	return initCluster, err
 }
 
-// countEarlierBackups returns how many backups of a cluster were taken by flags, if a new configuration can continue
-// them. It returns 0 if that is unknown.
-func countEarlierBackups(ctx context.Context, env *wiring.Env, found *setup.Cluster, f initFlags) int {
-	cfg, err := config.FromFlags(config.Flags{Stores: f.Stores})
+// findUnnamedBackups returns the backups that flags have taken without a name. It returns the zero value if the stores
+// cannot be read, or have backups of an earlier init.
+func findUnnamedBackups(ctx context.Context, env *wiring.Env, urls []string) setup.FlagBackups {
+	cfg, err := config.FromFlags(config.Flags{Stores: urls})
 	if err != nil {
-		return 0
+		return setup.FlagBackups{}
 	}
 	t, err := env.TargetIn(cfg, config.DefaultCluster)
 	if err != nil {
-		return 0
+		return setup.FlagBackups{}
 	}
 
 	paths, err := setup.StoredPaths(ctx, cfg, t.Cluster)
 	if err != nil || slices.Contains(paths, initCluster) {
-		return 0
+		return setup.FlagBackups{}
 	}
+	return findFlagBackups(ctx, t)
+}
 
+func findFlagBackups(ctx context.Context, t *wiring.Target) setup.FlagBackups {
 	repo, err := t.Repository(ctx)
 	if err != nil {
-		return 0
+		return setup.FlagBackups{} // the first backup reports that
 	}
-	return found.CountPlainBackups(ctx, repo)
+	return setup.FindFlagBackups(ctx, repo)
+}
+
+// warnOfEarlierJob warns if a job without a configuration may still write to the backups of a configured cluster.
+func warnOfEarlierJob(ctx context.Context, env *wiring.Env, name string) {
+	t, err := env.Target(name)
+	if err != nil || len(t.Cluster.Signers) == 0 {
+		return
+	}
+
+	if findFlagBackups(ctx, t).MayBeScheduled {
+		env.PrintNote("warning: the earlier backups of %s were taken without a configuration. If a cron job or serve "+
+			"still does that, stop it now: it signs nothing, so a restore refuses what it stores", safetext.Cluster(name))
+	}
 }
 
 // noteOtherBackups prints how to see the clusters in the stores that the new configuration lacks, such as that of
