@@ -176,3 +176,22 @@ func TestRollbackWithoutOldDirsOffersTheList(t *testing.T) {
 		t.Errorf("it offers something else than the list:\n%s", shown)
 	}
 }
+
+// The dir stays, because nothing confirms its raft log. The flag that removes it then loses no write of that log.
+func TestPruneSavesAnUnprovenDatabase(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 3)
+	s.backup()
+	etcdtest.Put(t, s.Client(t), "/late", "in no backup")
+	s.Stop(t)
+	write(t, s.Members[0].DataDir+"/member/snap/db", nil)
+	s.run("restore", "dcs", "--from", "store", "--yes").Exits(t, command.ExitOK)
+
+	for range 2 { // the saved copy is no proof
+		s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "now has what could be read on etcd1")
+	}
+
+	pruned := s.run("runs", "prune", "dcs", "--discard-writes").Exits(t, command.ExitOK, "saved as backup ")
+	_, saved, _ := strings.Cut(pruned.Stdout, "saved as backup ")
+	s.run("get", "dcs", "/late", "--at", strings.TrimSpace(saved)).Exits(t, command.ExitOK, "in no backup")
+}

@@ -155,7 +155,7 @@ func TestPruneAfterReplacedMember(t *testing.T) {
 	whole := read(t, files[0])
 	write(t, files[0], make([]byte, len(whole)))
 	s.run("runs", "prune", "dcs").
-		Exits(t, command.ExitRefused, "the database of "+away.Name+" cannot be read", "--discard-writes")
+		Exits(t, command.ExitRefused, "has what could be read on "+away.Name, "--discard-writes")
 	write(t, files[0], whole)
 	logs, err := filepath.Glob(away.DataDir + ".before-*/member/wal/*.wal")
 	if err != nil || len(logs) != 1 {

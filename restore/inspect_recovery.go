@@ -159,9 +159,24 @@ func writerOf(ctx context.Context, m Placed, s lineage.Disk) dbfile.Writer {
 // open is openBriefly for the data of a member, with what only its raft log has. A damaged database is rebuilt, if
 // the result can be proven.
 func (dr *diskReader) open(ctx context.Context, s lineage.Disk) (db *state.Database, remove func(), err error) {
-	const kind = "data dir of"
-	recovered := dr.recoveredSource(s, nil, kind).from
-	return dr.spool.openBriefly(ctx, &state.Source{Kind: kind, ID: s.Name, Write: recovered.Write, NamesDamage: true})
+	return dr.openRecovered(ctx, dr.recoveredSource(s, nil, dataDirKind))
+}
+
+// openUnproven is [diskReader.open], but accepts a rebuilt database that nothing confirms.
+func (dr *diskReader) openUnproven(ctx context.Context, s lineage.Disk) (db *state.Database, remove func(), err error) {
+	src := dr.recoveredSource(s, nil, dataDirKind)
+	src.isNamed = true
+	return dr.openRecovered(ctx, src)
+}
+
+// dataDirKind is the kind of a source that is only read, and never restored.
+const dataDirKind = "data dir of"
+
+// openRecovered opens the data of a source, whatever revision its inspection has shown.
+func (dr *diskReader) openRecovered(ctx context.Context, src *databaseSource) (db *state.Database, remove func(),
+	err error) {
+	data := &state.Source{Kind: src.Kind, ID: src.from.ID, Write: src.from.Write, NamesDamage: true}
+	return dr.spool.openBriefly(ctx, data)
 }
 
 type progressWriter struct {

@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/history/effect"
 	"github.com/requorum/requorum/internal/history/keydiff"
 	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/history/salvage"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/text/released"
 	"github.com/requorum/requorum/storage/catalog"
@@ -145,7 +146,12 @@ func (r *restoration) pruneRun(ctx context.Context, saver *dirSaver, run string,
 func describeOldDirs(of Plan, unproven string, copies map[string]dirCopy) *decide.OldDirs {
 	dirs := &decide.OldDirs{Run: of.Run, CanReturn: of.Kind != PlanReplace, Unproven: unproven}
 	for _, name := range slices.Sorted(maps.Keys(copies)) {
-		if c := copies[name]; c.err != nil {
+		switch c := copies[name]; {
+		case c.err == nil:
+		case c.saved != "":
+			dirs.Unsaved = append(dirs.Unsaved,
+				fmt.Sprintf("backup %s now has what could be read on %s, which may not be all: %v", c.saved, name, c.err))
+		default:
 			dirs.Unsaved = append(dirs.Unsaved, fmt.Sprintf("%s on %s, which cannot be saved: %v", c.unsaved, name, c.err))
 		}
 	}
@@ -217,7 +223,9 @@ func (d *dirSaver) saveDirs(ctx context.Context, of Plan, onlyCompare bool) (map
 			s.Unsavable = "a raft log whose database is missing"
 		}
 		if s.Unsavable != "" && copies[name].err == nil {
-			copies[name] = dirCopy{unsaved: "data outside of the database", err: errors.New(s.Unsavable)}
+			copies[name] = dirCopy{
+				unsaved: "data outside of the database", saved: copies[name].saved, err: errors.New(s.Unsavable),
+			}
 		}
 	}
 	return copies, errors.Join(err, joinMap(errs))
@@ -225,10 +233,30 @@ func (d *dirSaver) saveDirs(ctx context.Context, of Plan, onlyCompare bool) (map
 
 func (d *dirSaver) saveDir(ctx context.Context, of Plan, s lineage.Disk, onlyCompare bool) dirCopy {
 	dir, remove, err := d.r.disks.open(ctx, s)
+	var unproven error
+	if errors.Is(err, salvage.ErrUnproven) {
+		unproven = fmt.Errorf("its damaged database was rebuilt from its raft log, but %w", salvage.ErrUnproven)
+		dir, remove, err = d.r.disks.openUnproven(ctx, s)
+	}
 	if err != nil {
 		return dirCopy{unsaved: "the data", err: err}
 	}
 	defer remove()
+
+	// Only a backup of the cluster confirms such a database. A saved copy of it does not.
+	c := d.saveContents(ctx, of, s, dir, onlyCompare)
+	if isInBackup := c == (dirCopy{}); !isInBackup && c.err == nil {
+		c.err = unproven
+	}
+	if c.err != nil {
+		c.unsaved = cmp.Or(c.unsaved, "the data")
+	}
+	return c
+}
+
+// saveContents saves the database of an old data dir, unless a backup has its contents.
+func (d *dirSaver) saveContents(ctx context.Context, of Plan, s lineage.Disk, dir *state.Database,
+	onlyCompare bool) dirCopy {
 	print := fingerprint{dir.Whole.HashKV, dir.Whole.AuthHash}
 	c, seen := d.known[print]
 	if !seen {
