@@ -384,9 +384,9 @@ func (x reporter) describeWatches() []string {
 		return nil
 	}
 
-	note := "if an application no longer sees changes in etcd, restart it"
+	note := "restart any application that no longer sees changes in etcd"
 	if x.Commands.Hook == nil && !x.plan.Hostless { // which can lack a configuration
-		note += " (the setting " + application.HookName + " can do that for you)"
+		note += " (next time, the setting " + application.HookName + " in the configuration can run your restart command)"
 	}
 	return []string{note}
 }

@@ -82,24 +82,26 @@ func (w *Writer) Findings(r restore.Report) {
 		w.describeEffect(loss)
 	}
 
+	// The raised revision looks like damage to a person who meets it later.
+	if hasVerifiedData(r) && r.Bump > 0 {
+		w.line("  note: the revision jumps by about %.0f billion in a restore; that is normal", float64(r.Bump)/1e9)
+	}
+
 	// The error of a run that is OK says what is only partly done. The caller has named the members that are gone.
 	isSaid := r.OK || slices.Equal(r.PartlyKinds, []string{"left_out"}) && w.areGone(r.Without)
 	isRepeated := func(note string) bool { return isSaid && slices.Contains(r.Partly, note) }
 	w.Note(slices.DeleteFunc(slices.Clone(r.Notes), isRepeated)...)
 }
 
-// describeData writes what is proven of the restored data, and its new backup. It also names the raised revision, which
-// looks like damage to a person who meets it later.
-func (w *Writer) describeData(r restore.Report) {
-	isVerified := slices.ContainsFunc(r.Proof, func(c restore.Check) bool {
+func hasVerifiedData(r restore.Report) bool {
+	return slices.ContainsFunc(r.Proof, func(c restore.Check) bool {
 		return c.Name == "content" && c.Status == restore.CheckOK
 	})
-	if isVerified && r.Bump > 0 {
-		w.line("  ok  the revision was raised by about %.0f billion, because clients expect that it never decreases",
-			float64(r.Bump)/1e9)
-	}
+}
 
-	switch {
+// describeData writes what is proven of the restored data, and its new backup.
+func (w *Writer) describeData(r restore.Report) {
+	switch isVerified := hasVerifiedData(r); {
 	case isVerified && r.Backup != "":
 		w.line("  ok  checked the restored data, then took backup %s", r.Backup)
 	case isVerified:

@@ -23,6 +23,9 @@ const (
 	summaryReads  = 10
 )
 
+// usualDelay is the highest age of the newest range's end while serve works with its default settings.
+const usualDelay = 2 * time.Duration(config.DefaultCapture)
+
 // listRanges prints which revisions can be restored exactly, and the gaps between them.
 func listRanges(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
 	rows := catalog.Ranges{}
@@ -160,23 +163,20 @@ func describeNewestRanges(ranges catalog.Ranges, now time.Time) (texts []string)
 // end, which shows whether new writes are still saved.
 func describeNewestTimes(ranges catalog.Ranges, now time.Time) (texts []string) {
 	shown := newestRanges(slices.DeleteFunc(slices.Clone(ranges), lacksDuration))
-	for i, r := range shown {
-		text := describeTimes(r, now)
-		if i == len(shown)-1 {
-			text += " (" + describeEndAge(r, now) + ")"
-		}
-		texts = append(texts, text)
+	if len(shown) == 0 {
+		return nil
 	}
-	return texts
-}
+	for _, r := range shown {
+		texts = append(texts, describeTimes(r, now))
+	}
 
-// describeEndAge returns how long ago a range has ended. The usual delay of the capture must not look like a lag.
-func describeEndAge(r catalog.Range, now time.Time) string {
-	const usualDelay = 3 * time.Duration(config.DefaultCapture)
-	if now.Sub(r.Until) <= usualDelay {
-		return "just now"
+	end := shown[len(shown)-1].Until
+	age := summary.Ago(end, now)
+	if isNewest := !lacksDuration(ranges[len(ranges)-1]); isNewest && now.Sub(end) <= usualDelay {
+		age += ", a normal delay"
 	}
-	return summary.Ago(r.Until, now)
+	texts[len(texts)-1] += " (" + age + ")"
+	return texts
 }
 
 func newestRanges(ranges catalog.Ranges) catalog.Ranges {

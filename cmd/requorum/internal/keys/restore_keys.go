@@ -48,6 +48,8 @@ overwritten. For an older value, add --at.
 
 To put back many keys, give --prefix and --at. The deleted ones come back; add --overwrite for the changed ones, too.
 
+In a script, give the cluster's name and --yes, and add --overwrite to allow replacing current values.
+
 It skips keys that have a lease, and Patroni's keys (except "config").
 
 Before it writes, it saves a safety copy, which is kept for 30 days. The output ends with the command that undoes
@@ -96,7 +98,7 @@ Exit code 3 means that a key was left out, because it changed during the run or 
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept keys from a backup of another cluster")
 	flags.BoolVar(&f.IgnoreQuota, "ignore-quota", false, "write the keys even if they could fill etcd's quota")
 	cli.AddPlan(cmd, &f.dryRun, "only show what would be written")
-	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask. This needs CLUSTER. Changed keys are skipped unless you add --overwrite")
+	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask; requires the CLUSTER argument")
 	f.from.AddCluster(cmd)
 	return cmd
 }

@@ -68,12 +68,12 @@ the risk. After an interruption, repeat the same command.`,
 	flags.StringVar(&f.Before, "before", "", "go back to just before the last change of `KEY`")
 	flags.StringVar(&f.From, "from", "",
 		"take the data from this `SOURCE`: \"store\" (the backups), \"store:NAME\" (one store), \"file:PATH\", or "+
-			"\"survivor:MEMBER\" (a member's data dir). Default: the backups, unless the quorum is lost and "+
-			"a member has more recent data")
+			"\"survivor:MEMBER\" (a member's data dir). By default, it takes the backups. If the quorum is lost, it "+
+			"takes a member's data dir instead when that has later writes")
 	cli.AddPlan(cmd, &f.Plan, "show what would be done and change nothing")
 	flags.BoolVar(&f.Resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.ReplaceHealthy, "replace-healthy", "",
-		"replace the healthy cluster `NAME`; writes after the restored point are lost")
+		"restore although the cluster is healthy; give its `NAME`. Writes after the restored point are lost")
 	flags.StringVar(&f.As, "as", "",
 		"restore into a new, separate cluster with this `NAME`, on other members")
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept a backup of another cluster")
