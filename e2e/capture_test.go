@@ -279,7 +279,8 @@ func TestIdleClusterIsSavedUntilItWasSeen(t *testing.T) {
 	}
 	shown := func(arguments string) string { return s.startOnTerminal(arguments).Wait(t).Stdout }
 	until(t, "a range that ends after the last write", func() bool {
-		return isLater(shown("list dcs"), `any time from .* to`)
+		listed := s.run("list", "dcs") // a screen has no time for a range that still grows
+		return isLater(listed.Stdout+listed.Stderr, `any time from .* to`)
 	})
 
 	serve.Kill(t)

@@ -23,8 +23,8 @@ const (
 	summaryReads  = 10
 )
 
-// usualDelay is the highest age of the newest range's end while serve works with its default settings.
-const usualDelay = 2 * time.Duration(config.DefaultCapture)
+// usualDelay is above the age of the newest range's end while serve works with its default settings.
+const usualDelay = 3 * time.Duration(config.DefaultCapture)
 
 // listRanges prints which revisions can be restored exactly, and the gaps between them.
 func listRanges(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
@@ -170,12 +170,13 @@ func describeNewestTimes(ranges catalog.Ranges, now time.Time) (texts []string) 
 		texts = append(texts, describeTimes(r, now))
 	}
 
-	end := shown[len(shown)-1].Until
-	age := summary.Ago(end, now)
-	if isNewest := !lacksDuration(ranges[len(ranges)-1]); isNewest && now.Sub(end) <= usualDelay {
-		age += ", a normal delay"
+	// The exact end of a range that still grows would look like a lag.
+	last, r := len(shown)-1, shown[len(shown)-1]
+	if isNewest := !lacksDuration(ranges[len(ranges)-1]); isNewest && now.Sub(r.Until) <= usualDelay {
+		texts[last] = "any time from " + summary.Moment(r.From, now) + " until a few seconds ago"
+	} else {
+		texts[last] += " (" + summary.Ago(r.Until, now) + ")"
 	}
-	texts[len(texts)-1] += " (" + age + ")"
 	return texts
 }
 

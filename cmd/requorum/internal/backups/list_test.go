@@ -79,7 +79,7 @@ func TestScreenShowsTheRangesWithTimes(t *testing.T) {
 
 	want := []string{
 		"any time from 13:10:00 UTC to 14:10:00 UTC",
-		"any time from 14:10:00 UTC to 15:09:52 UTC (8 seconds ago, a normal delay)",
+		"any time from 14:10:00 UTC until a few seconds ago",
 	}
 	if got := describeNewestTimes(ranges, now); !slices.Equal(got, want) {
 		t.Errorf("a screen shows %q, want %q", got, want)

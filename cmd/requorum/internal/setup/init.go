@@ -51,8 +51,8 @@ It also offers a systemd timer that checks daily, without changing anything, whe
 Exit code 3 means that the configuration is written, but something would not work yet: the service, the daily check,
 or a restore.
 
-If you repeat it, it does only what is left; keys and settings stay. A new name adds a cluster, by default with the
-stores and keys of the first one.`,
+You can repeat init: it keeps the key files and settings, and does only what is missing. To add a second cluster, run
+it with another CLUSTER name. Both clusters then share the stores and key files, unless you give others.`,
 		Example: `  requorum init
   requorum init --store /mnt/backups --encrypt
   requorum init --store s3://backups --encrypt
