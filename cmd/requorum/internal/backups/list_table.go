@@ -21,6 +21,7 @@ const safetyCopy = "safety copy"
 type listLayout struct {
 	hasClusters bool // there are several
 	isBrief     bool // notes that need no action are left out, and the sizes and the year can give way to the others
+	notesCopies bool // a brief table has notes anyway; else "safety copy" takes the place of the revision
 }
 
 // listTable returns the backups as a table for a terminal of 80 columns. A column without information is left out.
@@ -28,6 +29,7 @@ func listTable(rows []listed, layout listLayout, now time.Time) (header []string
 	any := func(is func(listed) bool) bool { return slices.ContainsFunc(rows, is) }
 	notes := func(r listed) string { return backupNotes(r, rows, layout) }
 	hasNotes := any(func(r listed) bool { return notes(r) != "" })
+	layout.notesCopies = hasNotes
 	hasDrills := any(func(r listed) bool { return r.Drill != nil })
 	hasVerdicts := any(func(r listed) bool { return r.VerifiedAt != nil || r.Failed })
 	lacksRoom := layout.isBrief && hasNotes && hasDrills
@@ -48,7 +50,7 @@ func listTable(rows []listed, layout listLayout, now time.Time) (header []string
 			switch {
 			case r.SavedFor == "":
 				return strconv.FormatInt(r.Revision, 10)
-			case layout.isBrief:
+			case !hasNotes:
 				return safetyCopy
 			}
 			return "-" // a copy of single keys has revisions of its own
@@ -119,7 +121,7 @@ func backupNotes(r listed, all []listed, layout listLayout) string {
 	}
 	switch {
 	case r.SavedFor != "":
-		if !layout.isBrief { // a screen has it in place of the revision
+		if !layout.isBrief || layout.notesCopies {
 			notes = append(notes, safetyCopy)
 		}
 	case r.Imported:

@@ -65,6 +65,11 @@ func TestListAfterRestore(t *testing.T) {
 			t.Errorf("a pipe has the note %q for %s, want %q", got, rows[i].ID, want)
 		}
 	}
+
+	rows[0].Protected = true
+	if _, table := listTable(rows, listLayout{isBrief: true}, now); slices.Index(table[2], safetyCopy) != len(table[2])-1 {
+		t.Errorf("a screen with notes names the safety copy in another column: %q", table)
+	}
 }
 
 // A restore and its rollback leave ranges without a duration, which must not hide the earlier one from a screen.

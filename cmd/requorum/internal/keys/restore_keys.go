@@ -48,7 +48,8 @@ overwritten. For an older value, add --at.
 
 To put back many keys, give --prefix and --at. The deleted ones come back; add --overwrite for the changed ones, too.
 
-In a script, give the cluster's name and --yes, and add --overwrite to allow replacing current values.
+With --yes, no one confirms, so the rules are stricter: you must name the cluster, and even a single key keeps its
+current value unless you add --overwrite.
 
 It skips keys that have a lease, and Patroni's keys (except "config").
 

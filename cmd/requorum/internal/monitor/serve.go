@@ -41,9 +41,12 @@ func NewServeCommand(env *wiring.Env) *cobra.Command {
 		Long: `Takes backups on a schedule, and saves new writes in between. It also watches etcd, and serves a status page,
 metrics and a JSON API.
 
-After init, it needs no flags. In the configuration file, "schedules" says when it backs up and rehearses a restore,
-"retention" which backups it keeps, and "capture" how often it saves new writes. SIGHUP reloads the file; if it is
-invalid, you get an alert, and the old settings stay.
+After init, it needs no flags. These settings in the configuration file control it:
+  schedules   when it backs up, and when it rehearses a restore
+  retention   which backups it keeps
+  capture     how often it saves new writes
+
+SIGHUP reloads the file; if it is invalid, you get an alert, and the old settings stay.
 
 Without a configuration, give --store; --schedule sets the times. Old backups are then deleted only if you give --keep.
 
