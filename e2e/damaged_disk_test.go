@@ -187,6 +187,12 @@ func TestPruneSavesAnUnprovenDatabase(t *testing.T) {
 	write(t, s.Members[0].DataDir+"/member/snap/db", nil)
 	s.run("restore", "dcs", "--from", "store", "--yes").Exits(t, command.ExitOK)
 
+	planned := s.run("runs", "prune", "dcs", "--plan").Exits(t, command.ExitRefused, "is in no backup yet")
+	saves, discards := strings.Index(planned.Stderr, "what can be read, as a"), strings.LastIndex(planned.Stderr, "--discard")
+	if saves < 0 || saves > discards {
+		t.Errorf("the plan does not offer first to save:\n%s", planned.Stderr)
+	}
+
 	for range 2 { // the saved copy is no proof
 		s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "now has what could be read on etcd1")
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/decide"
@@ -145,15 +146,24 @@ func (r *restoration) pruneRun(ctx context.Context, saver *dirSaver, run string,
 // describeOldDirs returns the facts about the dirs that a run has kept.
 func describeOldDirs(of Plan, unproven string, copies map[string]dirCopy) *decide.OldDirs {
 	dirs := &decide.OldDirs{Run: of.Run, CanReturn: of.Kind != PlanReplace, Unproven: unproven}
+
+	// Members often have the same cause, which is named once.
+	var causes []string
+	members := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(copies)) {
-		switch c := copies[name]; {
-		case c.err == nil:
-		case c.saved != "":
-			dirs.Unsaved = append(dirs.Unsaved,
-				fmt.Sprintf("backup %s now has what could be read on %s, which may not be all: %v", c.saved, name, c.err))
-		default:
-			dirs.Unsaved = append(dirs.Unsaved, fmt.Sprintf("%s on %s, which cannot be saved: %v", c.unsaved, name, c.err))
+		if c := copies[name]; c.err != nil {
+			cause := c.describeObstacle("")
+			if members[cause] == nil {
+				causes = append(causes, cause)
+			}
+			members[cause] = append(members[cause], name)
+			dirs.HasSavablePart = dirs.HasSavablePart || c.awaitsSave
 		}
+	}
+
+	for _, cause := range causes {
+		names := members[cause]
+		dirs.Unsaved = append(dirs.Unsaved, copies[names[0]].describeObstacle(strings.Join(names, ", ")))
 	}
 	return dirs
 }
@@ -183,7 +193,21 @@ func (r *restoration) findUnproven(ctx context.Context, of, last Plan) (why stri
 type dirCopy struct {
 	unsaved string // what no backup had, for a person
 	saved   string // the ID of the saved import that has the contents
-	err     error  // why the dir cannot be read or saved
+	err     error  // why the dir cannot be read, or not be saved in full
+
+	awaitsSave bool // the contents were read, and only a comparison was asked for
+}
+
+// describeObstacle returns why the dirs of some members cannot be removed. c.err must be set.
+func (c dirCopy) describeObstacle(members string) string {
+	switch {
+	case c.saved != "":
+		return fmt.Sprintf("backup %s now has what could be read on %s, which may not be all: %v", c.saved, members, c.err)
+	case c.awaitsSave:
+		return fmt.Sprintf("what can be read on %s is in no backup yet, and may not be all: %v", members, c.err)
+	default:
+		return fmt.Sprintf("%s on %s, which cannot be saved: %v", c.unsaved, members, c.err)
+	}
 }
 
 // A fingerprint is equal for databases with the same rows, users and roles.
@@ -223,9 +247,9 @@ func (d *dirSaver) saveDirs(ctx context.Context, of Plan, onlyCompare bool) (map
 			s.Unsavable = "a raft log whose database is missing"
 		}
 		if s.Unsavable != "" && copies[name].err == nil {
-			copies[name] = dirCopy{
-				unsaved: "data outside of the database", saved: copies[name].saved, err: errors.New(s.Unsavable),
-			}
+			c := copies[name]
+			c.unsaved, c.err = "data outside of the database", errors.New(s.Unsavable)
+			copies[name] = c
 		}
 	}
 	return copies, errors.Join(err, joinMap(errs))
@@ -266,7 +290,9 @@ func (d *dirSaver) saveContents(ctx context.Context, of Plan, s lineage.Disk, di
 	case c.unsaved == "" || c.saved != "" || c.err != nil || d.r.DiscardWrites:
 	case d.r.Save == nil:
 		c.err = errors.New("nothing was given to save it with")
-	case !onlyCompare:
+	case onlyCompare:
+		c.awaitsSave = true
+	default:
 		var snap catalog.Snapshot
 		reason := released.SavedDirReason(s.Name, of.Run)
 		if snap, c.err = d.r.Save(ctx, dir.File, reason); c.err == nil {
