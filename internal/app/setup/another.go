@@ -37,6 +37,11 @@ func fingerprintIn(m catalog.Manifest) Fingerprint {
 	return fingerprintOf(id, members)
 }
 
+// AreOfOneCluster reports whether two backups were taken of the same cluster, with the same members.
+func AreOfOneCluster(a, b catalog.Manifest) bool {
+	return fingerprintIn(a) != "" && fingerprintIn(a) == fingerprintIn(b)
+}
+
 // AskFingerprint returns that of the cluster that a client reaches.
 func AskFingerprint(ctx context.Context, client *cluster.Client) Fingerprint {
 	id, members, err := client.CurrentMembers(ctx)

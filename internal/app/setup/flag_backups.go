@@ -36,8 +36,12 @@ func FindFlagBackups(ctx context.Context, repo *repository.Repository) FlagBacku
 	return FlagBackups{newest: newest, MayBeScheduled: len(backups) > 1 || len(watches) > 0 || unlisted != nil}
 }
 
+// AreOf reports whether the newest backup is of the cluster with a fingerprint.
+func (b FlagBackups) AreOf(cluster Fingerprint) bool {
+	return cluster != "" && fingerprintIn(b.newest) == cluster
+}
+
 // IsFirstTry reports whether there is just one backup, which a person has taken of this cluster, and needs no key.
 func (b FlagBackups) IsFirstTry(of *Cluster) bool {
-	isOwn := of.fingerprint != "" && fingerprintIn(b.newest) == of.fingerprint
-	return isOwn && !b.MayBeScheduled && !b.newest.Sealed()
+	return b.AreOf(of.fingerprint) && !b.MayBeScheduled && !b.newest.Sealed()
 }

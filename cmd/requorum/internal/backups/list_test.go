@@ -84,12 +84,17 @@ func TestScreenShowsTheRangesWithTimes(t *testing.T) {
 
 	want := []string{
 		"any time from 13:10:00 UTC to 14:10:00 UTC",
-		"any time from 14:10:00 UTC until a few seconds ago",
+		"any time from 14:10:00 UTC to 15:09:52 UTC (8 seconds ago)",
 	}
 	if got := describeNewestTimes(ranges, now); !slices.Equal(got, want) {
 		t.Errorf("a screen shows %q, want %q", got, want)
 	}
-	if got := describeNewestTimes(ranges, now.Add(20*time.Second)); !strings.HasSuffix(got[1], "(28 seconds ago)") {
+
+	growing := ranges[:2]
+	if got := describeNewestTimes(growing, now); got[1] != "any time from 14:10:00 UTC until a few seconds ago" {
+		t.Errorf("the usual delay looks like a lag: %q", got)
+	}
+	if got := describeNewestTimes(growing, now.Add(20*time.Second)); !strings.HasSuffix(got[1], "(28 seconds ago)") {
 		t.Errorf("a screen hides a lag: %q", got)
 	}
 }

@@ -128,6 +128,9 @@ func prepareRestore(ctx context.Context, env *wiring.Env, name string,
 	if err := t.ApplyGone(ctx, &f); err != nil {
 		return nil, nil, err
 	}
+	if wantsNewest := f.At+f.Before+f.As == ""; wantsNewest {
+		wiring.WarnOfNewerUnnamed(ctx, t)
+	}
 	if t.Narrate(); t.Brief != nil {
 		t.Brief.Gone = f.Gone
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/text/advice"
-	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // This file is about the backups that the stores had before init.
@@ -63,17 +62,37 @@ func findFlagBackups(ctx context.Context, t *wiring.Target) setup.FlagBackups {
 	return setup.FindFlagBackups(ctx, repo)
 }
 
-// warnOfEarlierJob warns if a job without a configuration may still write to the backups of a configured cluster.
+// warnOfEarlierJob warns if a job without a configuration may still back up a configured cluster.
 func warnOfEarlierJob(ctx context.Context, env *wiring.Env, name string) {
 	t, err := env.Target(name)
-	if err != nil || len(t.Cluster.Signers) == 0 {
+	if err != nil {
 		return
 	}
 
-	if findFlagBackups(ctx, t).MayBeScheduled {
-		env.PrintNote("warning: the earlier backups of %s were taken without a configuration. If a cron job or serve "+
-			"still does that, stop it now: it signs nothing, so a restore refuses what it stores", safetext.Cluster(name))
+	sharesBackups := len(t.Cluster.Signers) > 0 && findFlagBackups(ctx, t).MayBeScheduled
+	if sharesBackups || hasUnnamedJob(ctx, t) {
+		env.PrintNote("warning: earlier backups of this etcd were taken without a configuration. If a cron job or serve " +
+			"still does that, replace it now, because a restore with the configuration does not use its backups")
 	}
+}
+
+// hasUnnamedJob reports whether a job may back up the etcd of t as the cluster default.
+func hasUnnamedJob(ctx context.Context, t *wiring.Target) bool {
+	repo := wiring.UnnamedRepository(ctx, t)
+	if repo == nil {
+		return false
+	}
+	unnamed := setup.FindFlagBackups(ctx, repo)
+	if !unnamed.MayBeScheduled {
+		return false
+	}
+
+	client, err := t.Dial()
+	if err != nil {
+		return false
+	}
+	defer client.Close()
+	return unnamed.AreOf(setup.AskFingerprint(ctx, client))
 }
 
 // noteOtherBackups prints how to see the clusters in the stores that the new configuration lacks, such as that of
