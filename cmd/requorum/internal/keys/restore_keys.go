@@ -48,13 +48,12 @@ overwritten. For an older value, add --at.
 
 To put back many keys, give --prefix and --at. The deleted ones come back; add --overwrite for the changed ones, too.
 
-With --yes, no one confirms, so the rules are stricter: you must name the cluster, and even a single key keeps its
-current value unless you add --overwrite.
-
 It skips keys that have a lease, and Patroni's keys (except "config").
 
 Before it writes, it saves a safety copy, which is kept for 30 days. The output ends with the command that undoes
 the writes. After an interruption, repeat the same command.
+
+A script must give the cluster's name and --yes. To put back a changed key, a script also needs --overwrite.
 
 Exit code 3 means that a key was left out, because it changed during the run or its old value is unknown.`,
 		Example: `  requorum restore-keys /app/db_host

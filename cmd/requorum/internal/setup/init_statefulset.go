@@ -20,8 +20,8 @@ func (f *initFlags) addStatefulSet(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.pods.Name, "statefulset", "", "the members are the pods of the StatefulSet `NAMESPACE/NAME`")
 	flags.StringVar(&f.pods.Image, "image", "requorum:latest", "with --statefulset: `IMAGE` of this requorum")
-	flags.StringVar((*string)(&f.pods.Kubeconfig), "kubeconfig", "", "with --statefulset: `FILE`, as for kubectl")
-	flags.StringVar(&f.pods.Context, "context", "", "with --statefulset: `NAME`, as for kubectl")
+	flags.StringVar((*string)(&f.pods.Kubeconfig), "kubeconfig", "", "with --statefulset: the kubeconfig `FILE`")
+	flags.StringVar(&f.pods.Context, "context", "", "with --statefulset: `NAME` of the kubectl context")
 	flags.StringArrayVar(&f.pods.Flags, "etcd-flag", nil,
 		"with --statefulset: a `FLAG` of etcd that its template does not show; may be repeated")
 }
