@@ -156,7 +156,8 @@ func TestPruneRebuildsFromARaftLog(t *testing.T) {
 	etcdtest.Put(t, s.Client(t, lost.ClientURL), "/late", "in no backup")
 
 	stopAndLoseDatabase(t, lost)
-	s.run("replace-member", "dcs", lost.Name, "--yes").Exits(t, command.ExitOK, "if its damaged database can be rebuilt")
+	s.run("replace-member", "dcs", lost.Name, "--yes").
+		Exits(t, command.ExitOK, "if its damaged database can be rebuilt")
 
 	pruned := s.run("runs", "prune", "dcs").Exits(t, command.ExitOK, "saved as backup ")
 	_, saved, _ := strings.Cut(pruned.Stdout, "saved as backup ")
@@ -188,8 +189,9 @@ func TestPruneSavesAnUnprovenDatabase(t *testing.T) {
 	s.run("restore", "dcs", "--from", "store", "--yes").Exits(t, command.ExitOK)
 
 	planned := s.run("runs", "prune", "dcs", "--plan").Exits(t, command.ExitRefused, "is in no backup yet")
-	saves, discards := strings.Index(planned.Stderr, "what can be read, as a"), strings.LastIndex(planned.Stderr, "--discard")
-	if saves < 0 || saves > discards {
+	_, offer, _ := strings.Cut(planned.Stderr, "To continue:")
+	beforeDiscard, _, _ := strings.Cut(offer, "--discard-writes")
+	if !strings.Contains(beforeDiscard, "what can be read, as a backup") {
 		t.Errorf("the plan does not offer first to save:\n%s", planned.Stderr)
 	}
 

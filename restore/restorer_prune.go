@@ -202,7 +202,8 @@ type dirCopy struct {
 func (c dirCopy) describeObstacle(members string) string {
 	switch {
 	case c.saved != "":
-		return fmt.Sprintf("backup %s now has what could be read on %s, which may not be all: %v", c.saved, members, c.err)
+		return fmt.Sprintf("backup %s now has what could be read on %s, which may not be all: %v",
+			c.saved, members, c.err)
 	case c.awaitsSave:
 		return fmt.Sprintf("what can be read on %s is in no backup yet, and may not be all: %v", members, c.err)
 	default:
@@ -267,7 +268,7 @@ func (d *dirSaver) saveDir(ctx context.Context, of Plan, s lineage.Disk, onlyCom
 	}
 	defer remove()
 
-	// Only a backup of the cluster confirms such a database. A saved copy of it does not.
+	// Only an ordinary backup confirms an unproven database. A saved copy of it does not.
 	c := d.saveContents(ctx, of, s, dir, onlyCompare)
 	if isInBackup := c == (dirCopy{}); !isInBackup && c.err == nil {
 		c.err = unproven

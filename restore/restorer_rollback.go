@@ -310,7 +310,8 @@ func (dr *diskReader) explainUnreadOldDirs(err error) error {
 
 // offerEarlierStates returns what is left if a rollback is impossible. The list includes what runs prune has saved.
 func (dr *diskReader) offerEarlierStates() advice.Choice {
-	return advice.Choice{Command: dr.command("list")}.Noting("shows the earlier states that restore --at can go back to")
+	return advice.Choice{Command: dr.command("list")}.
+		Noting("shows the earlier states that restore --at can go back to")
 }
 
 // oldDirSource returns the old data dir of one member as a source.

@@ -384,9 +384,9 @@ func (x reporter) describeWatches() []string {
 		return nil
 	}
 
-	note := "restart any application that no longer sees changes in etcd"
+	note := "a restore ends all watches, so restart any application that no longer sees changes in etcd"
 	if x.Commands.Hook == nil && !x.plan.Hostless { // which can lack a configuration
-		note += " (next time, the setting " + application.HookName + " in the configuration can run your restart command)"
+		note += " (next time, the setting " + application.HookName + " can run your restart command)"
 	}
 	return []string{note}
 }

@@ -204,8 +204,8 @@ func listen(ctx context.Context, s config.Serve, api http.Handler, log *slog.Log
 	}
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", s.Listen)
 	if err != nil {
-		return nil, fmt.Errorf("listening for metrics and the API: %w; if an earlier requorum serve has this address, stop it; "+
-			"else use another address with --listen or serve.listen", err)
+		return nil, fmt.Errorf("listening for metrics and the API: %w; if an earlier serve has this address, "+
+			"stop it; else use another address with --listen or serve.listen", err)
 	}
 
 	scheme := "http"

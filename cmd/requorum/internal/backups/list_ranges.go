@@ -23,7 +23,7 @@ const (
 	summaryReads  = 10
 )
 
-// usualDelay is above the age of the newest range's end while serve works with its default settings.
+// usualDelay is how old the end of the newest range can be, if serve works with its default settings.
 const usualDelay = 3 * time.Duration(config.DefaultCapture)
 
 // listRanges prints which revisions can be restored exactly, and the gaps between them.
@@ -159,8 +159,8 @@ func describeNewestRanges(ranges catalog.Ranges, now time.Time) (texts []string)
 	return texts
 }
 
-// describeNewestTimes returns the times of the newest ranges that have a duration. The last text has the age of its
-// end, which shows whether new writes are still saved.
+// describeNewestTimes returns the times of the newest ranges that have a duration. The last text says how recent
+// its end is, which shows whether new writes are still saved.
 func describeNewestTimes(ranges catalog.Ranges, now time.Time) (texts []string) {
 	shown := newestRanges(slices.DeleteFunc(slices.Clone(ranges), lacksDuration))
 	if len(shown) == 0 {

@@ -21,15 +21,16 @@ const safetyCopy = "safety copy"
 type listLayout struct {
 	hasClusters bool // there are several
 	isBrief     bool // notes that need no action are left out, and the sizes and the year can give way to the others
-	notesCopies bool // a brief table has notes anyway; else "safety copy" takes the place of the revision
 }
 
 // listTable returns the backups as a table for a terminal of 80 columns. A column without information is left out.
 func listTable(rows []listed, layout listLayout, now time.Time) (header []string, table [][]string) {
 	any := func(is func(listed) bool) bool { return slices.ContainsFunc(rows, is) }
 	notes := func(r listed) string { return backupNotes(r, rows, layout) }
-	hasNotes := any(func(r listed) bool { return notes(r) != "" })
-	layout.notesCopies = hasNotes
+	hasNotes := any(func(r listed) bool {
+		fitsElsewhere := layout.isBrief && notes(r) == safetyCopy // in place of the revision
+		return notes(r) != "" && !fitsElsewhere
+	})
 	hasDrills := any(func(r listed) bool { return r.Drill != nil })
 	hasVerdicts := any(func(r listed) bool { return r.VerifiedAt != nil || r.Failed })
 	lacksRoom := layout.isBrief && hasNotes && hasDrills
@@ -121,9 +122,7 @@ func backupNotes(r listed, all []listed, layout listLayout) string {
 	}
 	switch {
 	case r.SavedFor != "":
-		if !layout.isBrief || layout.notesCopies {
-			notes = append(notes, safetyCopy)
-		}
+		notes = append(notes, safetyCopy)
 	case r.Imported:
 		notes = append(notes, "import")
 	case r.isOfOldLine:

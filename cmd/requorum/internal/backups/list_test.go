@@ -67,7 +67,8 @@ func TestListAfterRestore(t *testing.T) {
 	}
 
 	rows[0].Protected = true
-	if _, table := listTable(rows, listLayout{isBrief: true}, now); slices.Index(table[2], safetyCopy) != len(table[2])-1 {
+	header, table = listTable(rows, listLayout{isBrief: true}, now)
+	if slices.Index(table[2], safetyCopy) != slices.Index(header, "NOTES") {
 		t.Errorf("a screen with notes names the safety copy in another column: %q", table)
 	}
 }

@@ -42,7 +42,7 @@ func NewServeCommand(env *wiring.Env) *cobra.Command {
 metrics and a JSON API.
 
 After init, it needs no flags. These settings in the configuration file control it:
-  schedules   when it backs up, and when it rehearses a restore
+  schedules   when it backs up, and when it runs a drill (a test restore)
   retention   which backups it keeps
   capture     how often it saves new writes
 

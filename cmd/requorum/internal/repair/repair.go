@@ -73,15 +73,16 @@ After an interruption, repeat the same command.`,
 	flags := cmd.Flags()
 	cli.AddPlan(cmd, &f.plan, "show the causes and the plan of the first remedy, and change nothing")
 	flags.BoolVarP(&f.yes, "yes", "y", false, "skip the confirmation; other questions are still asked")
-	flags.StringVar(&f.from, "from", "", "`SOURCE` if a restore is needed, such as file:PATH for a snapshot of etcdctl")
+	flags.StringVar(&f.from, "from", "",
+		"if a restore is needed, take the data from this `SOURCE`, such as file:PATH for a snapshot file")
 	wiring.AddGone(flags, &f.gone)
 	flags.StringArrayVar(&f.answers.Fenced, "fenced", nil,
 		"member `NAME` has moved to a new machine, and you guarantee that the old one stays off; may be repeated")
 	flags.StringArrayVar(&f.answers.GivenUp, "accept-unverified", nil,
 		"accept the loss of PostgreSQL data that only the lost nodes of Patroni cluster `SCOPE` had; may be repeated")
 	flags.StringArrayVar(&f.successors, "successor", nil,
-		"if the configuration is lost: `OLD=[NAME@]ADDRESS` moves member OLD to the machine at ADDRESS, and NAME "+
-			"renames the member; may be repeated")
+		"if the configuration is lost: give a member a new machine, as `OLD=ADDRESS`. To rename it too, write "+
+			"OLD=NAME@ADDRESS; may be repeated")
 	wiring.AddDataDir(flags, &f.dataDir)
 	f.source.AddCluster(cmd)
 	f.source.Restores = true

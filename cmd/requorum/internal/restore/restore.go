@@ -31,12 +31,12 @@ With the configuration from init, it shows what it will do and what is lost, and
 member the restored data, starts etcd, and checks that etcd and its clients, such as Patroni, work again. It keeps the
 old data dirs. To undo the restore, run "requorum rollback".
 
-With --data-dir, it needs no configuration, root or SSH, and CLUSTER is optional. You stop and start etcd yourself:
+With --data-dir, it needs no configuration, root or SSH. You stop and start etcd yourself:
   1. requorum restore --store URL --data-dir DIR [--at '10m ago']
   2. Start etcd.
   3. Run the command that step 1 printed, which verifies the restore.
 
-With several members or with Patroni, run step 1 on one host only. It prints what to run on each host.
+With several members or with Patroni, run step 1 on one host only. It prints all further steps.
 
 It refuses a risky restore, such as one over a healthy cluster, with exit code 14. It then names the flag that accepts
 the risk. After an interruption, repeat the same command.`,
@@ -128,7 +128,7 @@ func prepareRestore(ctx context.Context, env *wiring.Env, name string,
 	if err := t.ApplyGone(ctx, &f); err != nil {
 		return nil, nil, err
 	}
-	if wantsNewest := f.At+f.Before+f.As == ""; wantsNewest {
+	if wantsNewest := f.At == "" && f.Before == "" && f.As == ""; wantsNewest {
 		wiring.WarnOfNewerUnnamed(ctx, t)
 	}
 	if t.Narrate(); t.Brief != nil {

@@ -45,8 +45,8 @@ It creates two keys. requorum.key decrypts backups, if you encrypt them; a resto
 signs new backups.
 
 If you run init as root, and requorum is installed from its deb or rpm package, it writes /etc/requorum/requorum.yaml
-and enables the systemd service. It asks before it lets that service read the store's credentials and etcd's TLS files.
-It also offers a systemd timer that checks daily, without changing anything, whether a restore would work.
+and enables the systemd service. The service gets the store's credentials and etcd's TLS files only if you agree.
+init also offers a systemd timer that checks daily, without changing anything, whether a restore would work.
 
 Exit code 3 means that the configuration is written, but something would not work yet: the service, the daily check,
 or a restore.

@@ -58,7 +58,7 @@ func (f *RestoreFlags) Add(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.Without, "without", nil,
 		"continue without member `NAME`, which is unreachable but might come back; may be repeated")
 	flags.StringArrayVar(&f.Fenced, "fenced", nil,
-		"skip the old machine of member `NAME`, which has a new one. The old one must stay off; may be repeated")
+		"member `NAME` has moved to a new machine, and you guarantee that the old one stays off; may be repeated")
 	flags.StringVar(&f.targetVersion, "target-version", "",
 		"`VERSION` of the etcd servers that will start, such as 3.5.35 (default: detected)")
 	f.scopeFlags.add(flags)

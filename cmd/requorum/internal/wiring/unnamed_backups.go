@@ -24,9 +24,11 @@ const unnamedWait = 3 * time.Second
 // UnnamedRepository returns the backups of the cluster default in the stores of t. It returns nil if the configuration
 // has them as a cluster of its own, or if a store cannot be opened.
 func UnnamedRepository(ctx context.Context, t *Target) *repository.Repository {
-	if slices.ContainsFunc(t.Config.Sorted(), func(cl *config.Cluster) bool { return cl.Path == config.DefaultCluster }) {
+	hasDefaultPath := func(cl *config.Cluster) bool { return cl.Path == config.DefaultCluster }
+	if slices.ContainsFunc(t.Config.Sorted(), hasDefaultPath) {
 		return nil
 	}
+
 	own, err := t.RepositoryOptions(ctx)
 	if err != nil {
 		return nil
