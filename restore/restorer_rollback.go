@@ -234,7 +234,7 @@ func (r *restoration) restoreOldDirs(ctx context.Context, of Plan, unfinished bo
 			return nil, err
 		}
 		g.facts.Undone, g.facts.Cluster.Undone = describeUndone(of, plan.Discards), r.fleet.votersNamed(g.o, of.memberNames())
-		return r.disks.chooseOldDirs(ctx, of)
+		return r.disks.chooseOldDirs(ctx, of, g.o)
 	})
 	if errors.Is(err, ErrNothingToRestore) && unfinished && of.mayHold() {
 		stopped := &Stopped{Run: of.Run, Step: StepAgents, Err: err}
@@ -252,17 +252,13 @@ func (r *restoration) restoreOldDirs(ctx context.Context, of Plan, unfinished bo
 
 // chooseOldDirs returns the most recent data in the dirs that a run kept, by term and index of the raft log, with the
 // writes that are only in the log. If these cannot be recovered, the next best dir is used.
-func (dr *diskReader) chooseOldDirs(ctx context.Context, of Plan) (*databaseSource, error) {
+func (dr *diskReader) chooseOldDirs(ctx context.Context, of Plan, o *observation) (*databaseSource, error) {
 	found, unreadable, err := dr.comparedSurvivors(ctx, &observation{}, of.Run)
 	if err != nil {
 		return nil, err
 	}
 	if len(found) == 0 {
-		err := fmt.Errorf("%w: no member has a database from before run %s", ErrNothingToRestore, of.Run)
-		return nil, &advice.Error{
-			Err:   errors.Join(append([]error{err}, unreadable...)...),
-			Offer: advice.Of(dr.offerEarlierStates()),
-		}
+		return nil, dr.explainMissingOldDirs(of, o, unreadable)
 	}
 
 	dr.rankSalvaged(ctx, found, nil)               // its note has advice for present data dirs only
@@ -300,6 +296,18 @@ func (dr *diskReader) chooseOldDirs(ctx context.Context, of Plan) (*databaseSour
 		return dr.explainUnreadOldDirs(errors.Join(passed...))
 	}
 	return src, nil
+}
+
+// explainMissingOldDirs returns the error of a rollback that has found no old database. It advises a restore of the
+// newest data only if the cluster is down, because a healthy one refuses that.
+func (dr *diskReader) explainMissingOldDirs(of Plan, o *observation, unreadable []error) error {
+	err := fmt.Errorf("%w: no member has a database from before run %s", ErrNothingToRestore, of.Run)
+	if len(o.healthy) == 0 {
+		err = fmt.Errorf("%w; restore the newest data with %s", err, dr.commandLine("restore"))
+	}
+
+	err = errors.Join(append([]error{err}, unreadable...)...)
+	return &advice.Error{Err: err, Offer: advice.Of(dr.offerEarlierStates())}
 }
 
 // explainUnreadOldDirs returns the error of a rollback that could read none of the old data dirs.

@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -22,7 +23,7 @@ import (
 const unnamedWait = 3 * time.Second
 
 // UnnamedRepository returns the backups of the cluster default in the stores of t. It returns nil if the configuration
-// has them as a cluster of its own, or if a store cannot be opened.
+// has them as a cluster of its own, or if no store is known to have any.
 func UnnamedRepository(ctx context.Context, t *Target) *repository.Repository {
 	hasDefaultPath := func(cl *config.Cluster) bool { return cl.Path == config.DefaultCluster }
 	if slices.ContainsFunc(t.Config.Sorted(), hasDefaultPath) {
@@ -30,7 +31,8 @@ func UnnamedRepository(ctx context.Context, t *Target) *repository.Repository {
 	}
 
 	own, err := t.RepositoryOptions(ctx)
-	if err != nil {
+	hasUnnamed := func(s repository.Named) bool { return hasObject(ctx, s.Store, config.DefaultCluster+"/") }
+	if err != nil || !slices.ContainsFunc(own.Stores, hasUnnamed) {
 		return nil
 	}
 
@@ -38,6 +40,14 @@ func UnnamedRepository(ctx context.Context, t *Target) *repository.Repository {
 		Cluster: config.DefaultCluster, Stores: own.Stores, Log: slog.New(slog.DiscardHandler),
 	})
 	return repo
+}
+
+// hasObject reports whether a store is known to have an object with a prefix. It needs one request.
+func hasObject(ctx context.Context, s storage.Store, prefix string) bool {
+	for _, err := range s.List(ctx, prefix, "") {
+		return err == nil
+	}
+	return false
 }
 
 // WarnOfNewerUnnamed warns if the cluster default has writes of this etcd that the backups of t lack.
