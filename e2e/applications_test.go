@@ -152,7 +152,7 @@ func TestApplicationCommands(t *testing.T) {
 	if ran := read(t, log); len(ran) > 0 {
 		t.Fatalf("commands ran without a restore: %q", ran)
 	}
-	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "sees changes in etcd\n", "command insert: SUCCEEDED")
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "watches do not resume\n", "command insert: SUCCEEDED")
 	if ran := string(read(t, log)); ran != "restart\nprobe\n" {
 		t.Errorf("the restore ran %q", ran)
 	}

@@ -384,9 +384,9 @@ func (x reporter) describeWatches() []string {
 		return nil
 	}
 
-	note := "a restore ends all watches, so restart any application that no longer sees changes in etcd"
+	note := "restart clients whose watches do not resume"
 	if x.Commands.Hook == nil && !x.plan.Hostless { // which can lack a configuration
-		note += " (next time, the setting " + application.HookName + " can run your restart command)"
+		note += " (to automate it, use the setting " + application.HookName + ")"
 	}
 	return []string{note}
 }

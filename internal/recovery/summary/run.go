@@ -82,8 +82,8 @@ func (w *Writer) Findings(r restore.Report) {
 		w.describeEffect(loss)
 	}
 
-	// The raised revision looks like damage to a person who meets it later.
-	if hasVerifiedData(r) && r.Bump > 0 {
+	// The raised revision looks like damage to a person who meets it later. After a failure, more urgent lines count.
+	if r.OK && hasVerifiedData(r) && r.Bump > 0 {
 		w.line("  note: the revision jumps by about %.0f billion in a restore; that is normal", float64(r.Bump)/1e9)
 	}
 
