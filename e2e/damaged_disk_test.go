@@ -14,6 +14,16 @@ import (
 
 // The tests of this file are about restores over damaged data dirs, and the way back from them.
 
+// newSiteWithLateWrite returns a site with one member, whose key /late was written after its backup.
+func newSiteWithLateWrite(t *testing.T, value string) *site {
+	t.Helper()
+	s := newSingleSite(t)
+	s.put(1, 3)
+	s.backup()
+	etcdtest.Put(t, s.Client(t), "/late", value)
+	return s
+}
+
 func stopAndLoseDatabase(t *testing.T, m *etcdtest.Member) {
 	t.Helper()
 	m.Stop(t)
@@ -80,10 +90,7 @@ func TestHiddenDamageIsNoWayBack(t *testing.T) {
 
 // The comparison has rebuilt the missing database, so a rollback can do that, too. Its own undo would find nothing.
 func TestUndoIsOfferedIfItWorks(t *testing.T) {
-	s := newSingleSite(t)
-	s.put(1, 3)
-	s.backup()
-	etcdtest.Put(t, s.Client(t), "/late", "acknowledged")
+	s := newSiteWithLateWrite(t, "acknowledged")
 
 	stopAndLoseDatabase(t, s.Members[0])
 	if shown := s.typed("requorum restore dcs --from store --yes", command.ExitOK); !strings.Contains(shown, "To undo") {
@@ -100,10 +107,7 @@ func TestUndoIsOfferedIfItWorks(t *testing.T) {
 
 // No row of the old database confirms its raft log, and there is no other way back.
 func TestRollbackWarnsOfAnUnprovenDatabase(t *testing.T) {
-	s := newSingleSite(t)
-	s.put(1, 3)
-	s.backup()
-	etcdtest.Put(t, s.Client(t), "/late", "acknowledged")
+	s := newSiteWithLateWrite(t, "acknowledged")
 	s.Stop(t)
 	write(t, s.Members[0].DataDir+"/member/snap/db", make([]byte, 1<<15))
 	s.run("restore", "dcs", "--from", "store", "--yes").Exits(t, command.ExitOK)
@@ -180,10 +184,7 @@ func TestRollbackWithoutOldDirsOffersTheList(t *testing.T) {
 
 // The dir stays, because nothing confirms its raft log. The flag that removes it then loses no write of that log.
 func TestPruneSavesAnUnprovenDatabase(t *testing.T) {
-	s := newSingleSite(t)
-	s.put(1, 3)
-	s.backup()
-	etcdtest.Put(t, s.Client(t), "/late", "in no backup")
+	s := newSiteWithLateWrite(t, "in no backup")
 	s.Stop(t)
 	write(t, s.Members[0].DataDir+"/member/snap/db", nil)
 	s.run("restore", "dcs", "--from", "store", "--yes").Exits(t, command.ExitOK)
