@@ -29,7 +29,7 @@ var ownFlagGroups = map[string][]flagGroup{
 		{"Flags", []string{"plan", "at", "before", "from", "yes"}},
 		{"Without a configuration", []string{"store", "data-dir", "finish", "decision", "endpoints", "path", "name",
 			"wal-dir", "initial-advertise-peer-urls", "initial-cluster", "initial-cluster-token"}},
-		{"If machines are missing", []string{"without", "fenced", "gone"}},
+		{"If a member's machine is unreachable", []string{"without", "fenced", "gone"}},
 		{onRequest, []string{"replace-healthy", "other-cluster", "allow-unsigned", "keep-leased", "drop-leased",
 			"set-password"}},
 		{"After an interruption", []string{"resume", "take-over"}},

@@ -45,7 +45,8 @@ func DrillWork(t *wiring.Target) daemon.Work {
 		log.Info("the drill is reported", "outcome", string(report.Outcome), "source", report.Source.ID,
 			"rpo_seconds", roundSeconds(report.RPOSeconds), "rto_seconds", roundSeconds(report.RTOSeconds),
 			"report", report.Report,
-			onscreen.Reword("a restore was rehearsed, and the drill is reported as %s", report.Outcome),
+			onscreen.Reword("a test restore has ended with the result %s; the drill is reported in full by "+
+				"'requorum drills show %s'", report.Outcome, report.ID),
 			onscreen.Say("drill result: %s (report: requorum drills show %s)", report.Outcome, report.ID))
 		if f := report.Failure; f != nil && report.Outcome == drills.Missed {
 			text := fmt.Sprintf("%s (drill %s, which proved the restore); try: %s", f.Found, report.ID, f.Try)

@@ -75,9 +75,11 @@ After an interruption, repeat the same command.`,
 	flags.BoolVarP(&f.yes, "yes", "y", false, "skip the confirmation; other questions are still asked")
 	flags.StringVar(&f.from, "from", "",
 		"if a restore is needed, take the data from this `SOURCE`, such as file:PATH for a snapshot file")
-	wiring.AddGone(flags, &f.gone)
+	flags.StringArrayVar(&f.gone, "gone", nil,
+		"continue without member `NAME` and its Patroni node, which must never come back; may be repeated")
 	flags.StringArrayVar(&f.answers.Fenced, "fenced", nil,
-		"member `NAME` has moved to a new machine, and you guarantee that the old one stays off; may be repeated")
+		"if you have replaced the machine of member `NAME`: confirm that the old one is powered off for good; "+
+			"may be repeated")
 	flags.StringArrayVar(&f.answers.GivenUp, "accept-unverified", nil,
 		"accept the loss of PostgreSQL data that only the lost nodes of Patroni cluster `SCOPE` had; may be repeated")
 	flags.StringArrayVar(&f.successors, "successor", nil,

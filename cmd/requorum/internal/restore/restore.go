@@ -32,7 +32,7 @@ member the restored data, starts etcd, and checks that etcd and its clients, suc
 old data dirs. To undo the restore, run "requorum rollback".
 
 With --data-dir, it needs no configuration, root or SSH. You stop and start etcd yourself:
-  1. requorum restore --store URL --data-dir DIR [--at '10m ago']
+  1. requorum restore --store STORE --data-dir DIR [--at '10m ago']
   2. Start etcd.
   3. Run the command that step 1 printed, which verifies the restore.
 
@@ -78,7 +78,8 @@ the risk. After an interruption, repeat the same command.`,
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept a backup of another cluster")
 	flags.BoolVar(&f.SetPassword, "set-password", false,
 		"in the restored data, give requorum's etcd user its configured password")
-	wiring.AddGone(flags, &f.Gone)
+	flags.StringArrayVar(&f.Gone, "gone", nil,
+		"short for --without `NAME` --fenced NAME. It also gives up the Patroni node on that machine; may be repeated")
 	f.AddEmpty(cmd)
 	f.Add(cmd)
 	local.add(cmd)

@@ -68,7 +68,7 @@ it with another CLUSTER name. Both clusters then share the stores and key files,
 	f.AddSpool(cmd)
 	flags := cmd.Flags()
 	flags.Lookup("endpoints").Usage = "client `URLS` of the cluster (default that of the etcd on this machine)"
-	flags.Lookup("store").Usage = "where to store backups: a directory or the `URL` of a bucket, " +
+	flags.Lookup("store").Usage = "the `STORE` for the backups. Give a directory, or a URL such as " +
 		"s3://bucket/prefix?region=… (for MinIO, add &endpoint=…); may be repeated"
 	flags.Lookup("recipient").Usage = "encrypt to this age `RECIPIENT` instead of a new key; may be repeated"
 	flags.BoolVar(&f.encrypt, "encrypt", false, "encrypt backups with requorum.key, which is created unless it exists")

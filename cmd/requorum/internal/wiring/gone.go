@@ -4,18 +4,10 @@ import (
 	"context"
 	"slices"
 
-	"github.com/spf13/pflag"
-
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/recovery/repair"
 	"github.com/requorum/requorum/internal/text/setting"
 )
-
-// AddGone adds --gone.
-func AddGone(flags *pflag.FlagSet, gone *[]string) {
-	flags.StringArrayVar(gone, "gone", nil,
-		"continue without member `NAME` and its Patroni node, which must never come back; may be repeated")
-}
 
 // ApplyGone adds the flags for which --gone stands, and says what it gives up.
 func (t *Target) ApplyGone(ctx context.Context, f *RestoreFlags) error {

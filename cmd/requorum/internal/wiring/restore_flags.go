@@ -55,10 +55,9 @@ func (f *RestoreFlags) Add(cmd *cobra.Command) {
 	flags.StringVar(&f.TakeOver, "take-over", "", "continue the run with the ID `RUN`, whose process has died")
 	flags.StringVar(&f.Members, "members", "",
 		"with --as: `FILE` that lists the new members, as in a configuration")
-	flags.StringArrayVar(&f.Without, "without", nil,
-		"continue without member `NAME`, which is unreachable but might come back; may be repeated")
+	flags.StringArrayVar(&f.Without, "without", nil, "leave member `NAME` out of the restore; may be repeated")
 	flags.StringArrayVar(&f.Fenced, "fenced", nil,
-		"member `NAME` has moved to a new machine, and you guarantee that the old one stays off; may be repeated")
+		"confirm that the unreachable machine of member `NAME` is powered off for good; may be repeated")
 	flags.StringVar(&f.targetVersion, "target-version", "",
 		"`VERSION` of the etcd servers that will start, such as 3.5.35 (default: detected)")
 	f.scopeFlags.add(flags)

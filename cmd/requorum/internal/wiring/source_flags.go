@@ -55,7 +55,7 @@ type SourceFlags struct {
 func (f *SourceFlags) AddStores(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.Stores, "store", nil,
-		"without a configuration: where the backups are, a directory or a `URL` such as "+
+		"without a configuration: the `STORE` of the backups. Give a directory, or a URL such as "+
 			"s3://bucket/prefix?region=… (for MinIO, add &endpoint=…); may be repeated")
 	flags.StringVar(&f.Path, "path", "", "`PATH` of the backups inside the store (default: the cluster's name)")
 	cli.MarkSource(cmd, "store", "path")
