@@ -16,6 +16,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/k8s/application"
 )
 
 // startEtcdctl starts etcdctl as a client of the site.
@@ -152,7 +153,10 @@ func TestApplicationCommands(t *testing.T) {
 	if ran := read(t, log); len(ran) > 0 {
 		t.Fatalf("commands ran without a restore: %q", ran)
 	}
-	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "watches do not resume\n", "command insert: SUCCEEDED")
+	restored := s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "ended all watches", "command insert: SUCCEEDED")
+	if strings.Contains(restored.Stdout+restored.Stderr, application.HookHint) {
+		t.Error("the restore advises a setting that it has")
+	}
 	if ran := string(read(t, log)); ran != "restart\nprobe\n" {
 		t.Errorf("the restore ran %q", ran)
 	}

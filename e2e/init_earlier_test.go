@@ -68,6 +68,18 @@ requorum list --store b`).Exits(t, command.ExitOK, c.listed).Stdout
 	}
 }
 
+// check names a job from before init only while that job stores the same etcd after the configuration's last backup.
+func TestCheckNamesAJobByFlags(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, storeFlags+`
+problems() { echo $1: $(requorum check dcs -o json | grep -c '"two_services"'); }
+up one 2379; requorum backup $flags; $init; problems earlier
+up two 2479; sleep 1; requorum backup $flags --endpoints 127.0.0.1:2479; problems foreign
+sleep 1; requorum backup $flags; problems running
+sleep 1; requorum backup dcs; problems stopped`).
+		Exits(t, command.ExitOK, "earlier: 0", "foreign: 0", "running: 1", "stopped: 0")
+}
+
 // A cron job from before init goes on, and the new service was never started.
 func TestRestoreNamesNewerBackupsByFlags(t *testing.T) {
 	t.Parallel()
@@ -77,7 +89,7 @@ up one 2379; etcdctl put changed before; requorum backup $flags; $init
 etcdctl put changed later; etcdctl put new later; requorum backup $flags
 kill $!; wait $! || true; rm -r one
 requorum repair --yes >shown 2>&1; cat shown
-$(grep 'requorum restore-keys' shown | sed 's/URL/b/') --spool-dir s --allow-tmpfs-spool --yes
+eval $(grep 'requorum restore-keys' shown) --spool-dir s --allow-tmpfs-spool --yes
 echo values: $(etcdctl get --prefix '' --print-value-only)
 requorum restore dcs --plan --replace-healthy dcs 2>&1`).Exits(t, command.ExitOK, "values: later later")
 

@@ -378,15 +378,15 @@ func (x reporter) describeStartLogs() []string {
 	return []string{"etcd runs in the background, and its output now goes to " + strings.Join(x.startLogs, ", ")}
 }
 
-// describeWatches returns the note about watches, if the run has opened a cluster for clients.
+// describeWatches returns the notes about watches, if the run has opened a cluster for clients.
 func (x reporter) describeWatches() []string {
 	if x.healthyAt.IsZero() || !x.servesClients(x.plan) {
 		return nil
 	}
 
-	note := "restart clients whose watches do not resume"
+	notes := []string{"the restore has ended all watches. If an application now misses changes, restart it"}
 	if x.Commands.Hook == nil && !x.plan.Hostless { // which can lack a configuration
-		note += " (to automate it, use the setting " + application.HookName + ")"
+		notes = append(notes, application.HookHint)
 	}
-	return []string{note}
+	return notes
 }

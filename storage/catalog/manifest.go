@@ -151,6 +151,10 @@ type Manifest struct {
 // Sealed reports whether the objects are encrypted.
 func (m Manifest) Sealed() bool { return m.Codec == CodecZstdAge }
 
+// IsFromConfiguration reports whether the backup was taken with a configuration file. Flags can neither sign a backup
+// nor store a configuration in it.
+func (m Manifest) IsFromConfiguration() bool { return m.Signature != "" || len(m.Config) > 0 }
+
 // Snapshot returns the described backup, with the fields that a manifest has.
 func (m Manifest) Snapshot() Snapshot {
 	s := Snapshot{ID: m.ID, Line: m.Line, Time: m.Time, DataRevision: m.Revision, Encrypted: m.Sealed(),

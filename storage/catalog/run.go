@@ -42,6 +42,9 @@ const (
 // newest one counts.
 const MaintenanceRecords = "maintenance"
 
+// WatchRecords is the kind of the records in which serve notes the highest revision that it has observed.
+const WatchRecords = "watch"
+
 // The kinds of records that serve leaves for other replicas.
 const (
 	// DoubtRecords tell what is suspicious about a backup, such as lost keys. Their Detail is a JSON array of

@@ -115,6 +115,32 @@ func TestParseStoreURL(t *testing.T) {
 	}
 }
 
+func TestStoreURLLeadsToTheSameStore(t *testing.T) {
+	for _, written := range []string{
+		"file:///mnt/my%20backups",
+		"s3://b",
+		"s3://b/p/q?endpoint=http://127.0.0.1:9000&lock=30d&path_style=true&region=eu&sse=AES256",
+		"azure://backups/p?account=one",
+	} {
+		s, err := ParseStoreURL(written)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want, _ := s.Inline()
+
+		if s.S3 != nil {
+			s.S3.AccessKey, s.S3.SecretKeyFile = "me", "/etc/secret"
+		}
+		again, err := ParseStoreURL(s.URL())
+		if err != nil {
+			t.Fatalf("%s: %v", s.URL(), err)
+		}
+		if got, _ := again.Inline(); got != want {
+			t.Errorf("%s is read as %s, want %s", s.URL(), got, want)
+		}
+	}
+}
+
 // Two services of one user share a spool, and both clusters are called default. Neither may send the other's changes.
 func TestQueuesOfFlagsStayApart(t *testing.T) {
 	seen := map[string]bool{DefaultCluster: true} // the queue of a configured cluster

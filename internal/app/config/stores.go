@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"path"
 	"reflect"
 	"slices"
 	"strings"
@@ -128,6 +129,28 @@ func (s *Store) Inline() (string, error) {
 	kind, _ := setKind[StoreSettings](*s)
 	text, err := json.Marshal(map[string]any{kind.key: s.written()})
 	return string(text), err
+}
+
+// URL returns the store as a value of --store, which [ParseStoreURL] reads. It leaves out the credentials.
+func (s *Store) URL() string {
+	kind, _ := setKind[StoreSettings](*s)
+	u, query := url.URL{Scheme: kind.key}, url.Values{}
+	for name, value := range s.written() {
+		_, isSecret := value.(Secret)
+		isCredential := isSecret || name == "access_key" || strings.HasSuffix(name, "_file")
+
+		switch text := fmt.Sprint(value); {
+		case name == "bucket", name == "container":
+			u.Host = text
+		case name == "prefix", name == "path":
+			u.Path = path.Join("/", text)
+		case !isCredential && s.File == nil: // the URL of a directory has no parameters
+			query.Set(name, text)
+		}
+	}
+
+	u.RawQuery = query.Encode()
+	return u.String()
 }
 
 // written returns the settings that are not zero, by their keys.

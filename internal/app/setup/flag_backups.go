@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -28,11 +27,11 @@ func FindFlagBackups(ctx context.Context, repo *repository.Repository) FlagBacku
 	}
 
 	newest, err := repo.Manifest(ctx, backups[len(backups)-1])
-	if err != nil || newest.Signature != "" || len(newest.Config) > 0 {
+	if err != nil || newest.IsFromConfiguration() {
 		return FlagBackups{}
 	}
 
-	watches, unlisted := repo.RunsOf(ctx, check.WatchRecords, time.Time{})
+	watches, unlisted := repo.RunsOf(ctx, catalog.WatchRecords, time.Time{})
 	return FlagBackups{newest: newest, MayBeScheduled: len(backups) > 1 || len(watches) > 0 || unlisted != nil}
 }
 

@@ -5,6 +5,7 @@
 package need
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -28,7 +29,7 @@ const LeftOut = "left out, because it needs "
 func Reaches(tier Level) bool { return current() >= tier }
 
 func current() Level {
-	if testing.Testing() && testing.Short() {
+	if testing.Testing() && flag.Parsed() && testing.Short() {
 		return Quick
 	}
 	switch name := os.Getenv("REQUORUM_TIER"); name {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // This file finds what a rebuild can leave wrong with the service: settings that are off, and a second service.
@@ -16,9 +17,6 @@ const (
 	switchedOff = "switched_off"
 	twoServices = "two_services"
 )
-
-// WatchRecords is the kind of the records that only serve writes.
-const WatchRecords = "watch"
 
 const (
 	recordsSince   = 150 * time.Minute // each service records the revision once an hour
@@ -45,7 +43,7 @@ func (t Target) FindServices(ctx context.Context, c *Result) (seen []changes.Sig
 	}
 
 	if len(seen) == 0 {
-		records, _ := repo.RunsOf(ctx, WatchRecords, time.Now().Add(-recordsSince)) // check reports such a store
+		records, _ := repo.RunsOf(ctx, catalog.WatchRecords, time.Now().Add(-recordsSince)) // check reports such a store
 		for _, r := range records {
 			seen = append(seen, changes.Sighting{Machine: r.Host, Time: r.Started})
 		}
@@ -97,10 +95,22 @@ func (t Target) checkService(ctx context.Context, c *Result) {
 	}
 
 	isInHurry := t.Repair != nil || len(c.Facts.Stores.Unseen) > 0 // a silent store would be waited for again
-	if !t.HasOneService || isInHurry {
+	if isInHurry {
 		return
 	}
 
+	if t.HasUnnamedJob != nil && t.HasUnnamedJob(ctx) {
+		c.warn(twoServices, `a call without this configuration has backed up the same etcd, as cluster "default". `+
+			"A restore does not use those backups",
+			advice.Run("backup", t.Name).After(`stop any cron job or service that runs requorum with --store`))
+	}
+	if t.HasOneService {
+		t.checkRivals(ctx, c)
+	}
+}
+
+// checkRivals warns if the services of two machines work for the cluster.
+func (t Target) checkRivals(ctx context.Context, c *Result) {
 	seen := t.FindServices(ctx, c)
 	if first, _ := findRivals(seen); first == "" {
 		return // fewer traces show no rivals either, so the lines are not listed again

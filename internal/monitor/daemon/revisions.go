@@ -9,13 +9,9 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-const (
-	// revisionInterval is the time between two records of the highest observed revision. A restore must go beyond this
-	// revision, and uses it to measure how much is lost.
-	revisionInterval = time.Hour
-	// revisionRecords is the kind of these records.
-	revisionRecords = "watch"
-)
+// revisionInterval is the time between two records of the highest observed revision. A restore must go beyond this
+// revision, and uses it to measure how much is lost.
+const revisionInterval = time.Hour
 
 // revisionRecorder records the highest observed revision of a cluster in its stores.
 type revisionRecorder struct {
@@ -30,7 +26,7 @@ type revisionRecorder struct {
 func (u *unit) recordRevisions(ctx context.Context, c Cluster) *revisionRecorder {
 	ctx, cancel := context.WithTimeout(ctx, smallTimeout)
 	defer cancel()
-	last, err := u.s.lastRecord(ctx, c, revisionRecords, u.s.o.Now().Add(-revisionInterval))
+	last, err := u.s.lastRecord(ctx, c, catalog.WatchRecords, u.s.o.Now().Add(-revisionInterval))
 	if err != nil && ctx.Err() == nil {
 		u.s.o.Log.Warn("when the revision was last recorded is unknown", "cluster", c.Name, "error", err)
 	}
@@ -64,7 +60,7 @@ func (r *revisionRecorder) write(ctx context.Context, seen catalog.Seen, now tim
 	if line, opens, _, err := c.Repository.Continue(ctx, seen); err == nil && !opens {
 		seen.Line = line.Line
 	}
-	run := catalog.Run{ID: catalog.NewID(catalog.KindRun), Kind: revisionRecords, Outcome: "ok", Cluster: c.Name,
+	run := catalog.Run{ID: catalog.NewID(catalog.KindRun), Kind: catalog.WatchRecords, Outcome: "ok", Cluster: c.Name,
 		Host: s.o.Host, Version: s.o.Version, Started: now.UTC(), Ended: now.UTC(), Seen: &seen}
 	if err := c.Repository.Record(ctx, run); err != nil {
 		s.o.Log.Warn("the highest observed revision is not recorded in every store", "cluster", c.Name,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/k8s/application"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
@@ -89,8 +90,12 @@ func (w *Writer) Findings(r restore.Report) {
 
 	// The error of a run that is OK says what is only partly done. The caller has named the members that are gone.
 	isSaid := r.OK || slices.Equal(r.PartlyKinds, []string{"left_out"}) && w.areGone(r.Without)
-	isRepeated := func(note string) bool { return isSaid && slices.Contains(r.Partly, note) }
-	w.Note(slices.DeleteFunc(slices.Clone(r.Notes), isRepeated)...)
+	for _, note := range r.Notes {
+		isRepeated := isSaid && slices.Contains(r.Partly, note)
+		if !isRepeated && note != application.HookHint {
+			w.Note(note)
+		}
+	}
 }
 
 func hasVerifiedData(r restore.Report) bool {

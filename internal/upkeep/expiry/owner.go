@@ -45,7 +45,7 @@ func (o *Owner) FindConfigured(ctx context.Context, repo *repository.Repository)
 				unread[i] = err
 			case err != nil:
 				return err
-			case m.Signature != "" || len(m.Config) > 0:
+			case m.IsFromConfiguration():
 				found.Store(&m)
 			default:
 				o.unconfigured.Store(b.ID, true)

@@ -132,6 +132,9 @@ func gatherCheck(ctx context.Context, t *wiring.Target, wait time.Duration) (*ch
 	wiring.DetectCapture(ctx, t)
 	target := t.CheckTarget()
 	target.Preview = preview
+	if !t.IsByFlags() {
+		target.HasUnnamedJob = func(ctx context.Context) bool { return wiring.HasUnnamedJob(ctx, t) }
+	}
 	return check.Run(ctx, target, wait)
 }
 

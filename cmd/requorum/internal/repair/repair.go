@@ -59,8 +59,8 @@ question. Without an answer, it exits with 14.
 
 If you have never run init, run repair as root on the machine of a member.
 
-If the configuration is lost, repair recovers it from the newest backup: give --store and --identity-file, but not
---endpoints. That also works if all machines are new.
+If the configuration is lost, give only --store and --identity-file. repair then recovers the configuration from the
+newest backup. That also works if all machines are new.
 
 After an interruption, repeat the same command.`,
 		Example: "  requorum repair\n  requorum repair --store s3://backups/etcd --identity-file requorum.key",
@@ -81,7 +81,8 @@ After an interruption, repeat the same command.`,
 		"if you have replaced the machine of member `NAME`: confirm that the old one is powered off for good; "+
 			"may be repeated")
 	flags.StringArrayVar(&f.answers.GivenUp, "accept-unverified", nil,
-		"accept the loss of PostgreSQL data that only the lost nodes of Patroni cluster `SCOPE` had; may be repeated")
+		"continue without the lost nodes of Patroni cluster `SCOPE`. If they had newer PostgreSQL data, it is lost; "+
+			"may be repeated")
 	flags.StringArrayVar(&f.successors, "successor", nil,
 		"if the configuration is lost: give a member a new machine, as `OLD=ADDRESS`. To rename it too, write "+
 			"OLD=NAME@ADDRESS; may be repeated")

@@ -34,7 +34,7 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 		}
 		return nil, nil
 	}
-	flags := config.Flags{Cluster: cmp.Or(env.Named, "etcd"), Stores: []string{"file:///"}}
+	flags := config.Flags{Cluster: cmp.Or(env.Named, config.FoundCluster), Stores: []string{"file:///"}}
 	if d := distribution.Find(f.dataDir); d != nil && !d.UsesSQLite {
 		return nil, refuseDistribution(d.Name, flags.Cluster)
 	}

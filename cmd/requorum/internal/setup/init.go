@@ -74,9 +74,9 @@ it with another CLUSTER name. Both clusters then share the stores and key files,
 	flags.BoolVar(&f.encrypt, "encrypt", false, "encrypt backups with requorum.key, which is created unless it exists")
 	flags.BoolVar(&f.unencrypted, "unencrypted", false, "do not encrypt backups")
 	flags.BoolVar(&f.shareSecrets, "share-secrets", false,
-		"let the service or the cron job read the store's credentials and etcd's TLS files, without asking")
+		"answer yes to the question whether the service or cron may read the store's credentials and etcd's TLS files")
 	flags.BoolVar(&f.dailyCheck, "daily-check", false,
-		"enable a daily check, as root, that a restore would work, without asking")
+		"answer yes to the question about the daily check")
 	flags.BoolVar(&f.cron, "cron", false, "schedule with cron instead of serve: print the lines for a crontab")
 	flags.StringVar(&f.sshUser, "ssh-user", "", "`USER` to log in as on the other members (default yours, then root)")
 	wiring.AddDataDir(flags, &f.dataDir)
@@ -115,7 +115,7 @@ func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) err
 
 	// A command line that answers all questions can be a script, which relies on the name.
 	mayAskForName := name == "" && f.Path == "" && f.leavesQuestions()
-	name = cmp.Or(name, initCluster)
+	name = cmp.Or(name, config.FoundCluster)
 	if err := f.validate(cli.IsTerminal(env.In)); err != nil {
 		return err
 	}

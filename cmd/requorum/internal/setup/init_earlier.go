@@ -12,9 +12,6 @@ import (
 
 // This file is about the backups that the stores had before init.
 
-// initCluster is the name that init gives a cluster. Backups by flags have [config.DefaultCluster].
-const initCluster = "etcd"
-
 const firstTryQuestion = `The store already has one backup of this cluster.
 Should this setup also manage that backup?
   If yes, it is listed with the new ones, and deleted when it gets old.
@@ -25,14 +22,14 @@ Manage it?`
 // person's consent, because the retention of the configuration then deletes the backup.
 func askForName(ctx context.Context, env *wiring.Env, found *setup.Cluster, f initFlags) (string, error) {
 	if !findUnnamedBackups(ctx, env, f.Stores).IsFirstTry(found) {
-		return initCluster, nil
+		return config.FoundCluster, nil
 	}
 
 	agrees, err := askYes(ctx, env.App, firstTryQuestion)
 	if agrees {
 		return config.DefaultCluster, err
 	}
-	return initCluster, err
+	return config.FoundCluster, err
 }
 
 // findUnnamedBackups returns the backups that flags have taken without a name. It returns the zero value if the stores
@@ -48,7 +45,7 @@ func findUnnamedBackups(ctx context.Context, env *wiring.Env, urls []string) set
 	}
 
 	paths, err := setup.StoredPaths(ctx, cfg, t.Cluster)
-	if err != nil || slices.Contains(paths, initCluster) {
+	if err != nil || slices.Contains(paths, config.FoundCluster) {
 		return setup.FlagBackups{}
 	}
 	return findFlagBackups(ctx, t)

@@ -38,17 +38,17 @@ type scopeFlags struct {
 
 func (f *scopeFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.patroniSync, "patroni-sync", "",
-		"for Patroni clusters that are not in requorum.yaml: `remove|keep` their sync keys")
+		"if a Patroni cluster is not in requorum.yaml: the `ACTION` for its sync key, \"remove\" or \"keep\"")
 	flags.StringArrayVar(&f.patroniConfig, "patroni-config", nil,
-		"`SCOPE=FILE` with the settings of a Patroni scope, such as a node's patroni.dynamic.json; may be repeated")
+		"give a Patroni cluster its settings from a file such as patroni.dynamic.json, as `SCOPE=FILE`; may be repeated")
 	flags.BoolVar(&f.openPaused, "open-paused", false,
 		"pause each Patroni cluster that is not in requorum.yaml, until you run patronictl resume")
 }
 
 func (f *scopeFlags) addAcceptUnverified(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.AcceptUnverified, "accept-unverified", nil,
-		"accept the loss of PostgreSQL data that only the unreachable nodes of Patroni cluster `SCOPE` have; "+
-			"may be repeated")
+		"continue although some nodes of Patroni cluster `SCOPE` cannot be checked. If they have newer PostgreSQL "+
+			"data, it is lost; may be repeated")
 }
 
 func (f *scopeFlags) validate() error {
@@ -83,7 +83,7 @@ func (f *emptyFlags) AddEmpty(cmd *cobra.Command) {
 	flags.BoolVar(&f.empty, "empty", false,
 		"build a new, empty cluster for Patroni; refused while a backup or a member's disk can be read")
 	flags.BoolVar(&f.discardBackups, "discard-backups", false,
-		"with --empty: give up backups that are unreadable or unreachable, and old data dirs")
+		"with --empty: continue although unreadable backups or old data dirs exist. No backup is deleted")
 }
 
 // readEmpty reads the files of --patroni-config. With --empty, it also makes the empty cluster the source.

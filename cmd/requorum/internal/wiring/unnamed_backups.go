@@ -50,33 +50,72 @@ func hasObject(ctx context.Context, s storage.Store, prefix string) bool {
 	return false
 }
 
+// HasUnnamedJob reports whether the cluster default has a state of this etcd from after the last backup of t.
+func HasUnnamedJob(ctx context.Context, t *Target) bool {
+	unnamed, own, ok := findNewestOfBoth(ctx, t)
+	return ok && unnamed.Time.After(own.Backup.Time)
+}
+
 // WarnOfNewerUnnamed warns if the cluster default has writes of this etcd that the backups of t lack.
 func WarnOfNewerUnnamed(ctx context.Context, t *Target) {
+	unnamed, own, ok := findNewestOfBoth(ctx, t)
+	if !ok || unnamed.Revision <= own.Revision {
+		return
+	}
+
+	putBack := advice.Run("restore-keys", config.DefaultCluster).
+		With(advice.Switch("--all-keys"), advice.Switch("--overwrite")).With(describeByFlags(t)...)
+	t.PrintNote("warning: a job without this configuration has stored later writes of this etcd, as cluster %q: up to "+
+		"revision %d instead of %d. The restore does not use them. To put them back afterwards:\n  %s",
+		config.DefaultCluster, unnamed.Revision, own.Revision, putBack)
+}
+
+// describeByFlags returns the flags with which restore-keys reaches the stores and the etcd of t. They have no secret.
+func describeByFlags(t *Target) (flags []advice.Flag) {
+	add := func(name, value string) {
+		if value != "" {
+			flags = append(flags, advice.Flag{Name: name, Value: value})
+		}
+	}
+
+	for _, name := range t.Cluster.Stores {
+		add("--store", t.Config.Stores[name].URL())
+	}
+	for _, endpoint := range t.Cluster.Endpoints {
+		add("--endpoints", string(endpoint))
+	}
+
+	if tls := t.Cluster.TLS; tls != nil {
+		add("--ca", string(tls.CA))
+		add("--cert", string(tls.Cert))
+		add("--cert-key", string(tls.Key))
+		add("--server-name", tls.ServerName)
+	}
+	add("--user", t.Cluster.Username)
+	add("--password-file", string(t.Cluster.PasswordFile))
+	return flags
+}
+
+// findNewestOfBoth returns the newest states of the cluster default and of t. It reports whether both are known, and
+// are of the same etcd.
+func findNewestOfBoth(ctx context.Context, t *Target) (unnamed, own state.Point, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, unnamedWait)
 	defer cancel()
 
 	repo := UnnamedRepository(ctx, t)
 	if repo == nil {
-		return
+		return unnamed, own, false
 	}
 	unnamed, err := findNewest(ctx, repo)
 	if err != nil {
-		return
+		return unnamed, own, false
 	}
 
 	if repo, err = t.Repository(ctx); err != nil {
-		return
+		return unnamed, own, false
 	}
-	own, err := findNewest(ctx, repo)
-	if err != nil || unnamed.Revision <= own.Revision || !setup.AreOfOneCluster(*unnamed.Manifest, *own.Manifest) {
-		return
-	}
-
-	putBack := advice.Run("restore-keys", config.DefaultCluster).
-		With(advice.Each("--store", "URL")...).With(advice.Switch("--all-keys"), advice.Switch("--overwrite"))
-	t.PrintNote("warning: a job without this configuration has stored later writes of this etcd, as cluster %q: up to "+
-		"revision %d instead of %d. The restore does not use them. To put them back afterwards, with the URL of the "+
-		"store:\n  %s", config.DefaultCluster, unnamed.Revision, own.Revision, putBack)
+	own, err = findNewest(ctx, repo)
+	return unnamed, own, err == nil && setup.AreOfOneCluster(*unnamed.Manifest, *own.Manifest)
 }
 
 // findNewest returns the newest state in a repository, which has a manifest.
