@@ -48,8 +48,12 @@ func formatHelp(a *cli.App, root *cobra.Command) {
 		}
 		cmd.Long = strings.Join(lines, "\n")
 
+		describe := describeFlags
+		if a.IsBriefScreen() {
+			describe = describeFlagsBriefly
+		}
 		usage := strings.ReplaceAll(template, ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", width))
-		cmd.SetUsageTemplate(localFlags.ReplaceAllLiteralString(usage, describeFlags(cmd, width)))
+		cmd.SetUsageTemplate(localFlags.ReplaceAllLiteralString(usage, describe(cmd, width)))
 
 		// cobra does not wrap its lists of commands.
 		var help strings.Builder

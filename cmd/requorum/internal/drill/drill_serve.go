@@ -18,6 +18,11 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
+// outcomeVerbs say what the restore of a drill has done.
+var outcomeVerbs = map[drills.Outcome]string{
+	drills.Proven: "succeeded", drills.Missed: "missed an objective", drills.Failed: "failed",
+}
+
 // drillFailure describes for a person why a drill failed.
 type drillFailure struct {
 	text string
@@ -45,8 +50,8 @@ func DrillWork(t *wiring.Target) daemon.Work {
 		log.Info("the drill is reported", "outcome", string(report.Outcome), "source", report.Source.ID,
 			"rpo_seconds", roundSeconds(report.RPOSeconds), "rto_seconds", roundSeconds(report.RTOSeconds),
 			"report", report.Report,
-			onscreen.Reword("a test restore has ended with the result %s; the drill is reported in full by "+
-				"'requorum drills show %s'", report.Outcome, report.ID),
+			onscreen.Reword("the test restore has %s, so the drill is reported as %s",
+				outcomeVerbs[report.Outcome], report.Outcome),
 			onscreen.Say("drill result: %s (report: requorum drills show %s)", report.Outcome, report.ID))
 		if f := report.Failure; f != nil && report.Outcome == drills.Missed {
 			text := fmt.Sprintf("%s (drill %s, which proved the restore); try: %s", f.Found, report.ID, f.Try)

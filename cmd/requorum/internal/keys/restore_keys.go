@@ -53,7 +53,7 @@ It skips keys that have a lease, and Patroni's keys (except "config").
 Before it writes, it saves a safety copy, which is kept for 30 days. The output ends with the command that undoes
 the writes. After an interruption, repeat the same command.
 
-A script must give the cluster's name and --yes. To put back a changed key, a script also needs --overwrite.
+A script cannot confirm, so it must always give --overwrite to put back a changed key.
 
 Exit code 3 means that a key was left out, because it changed during the run or its old value is unknown.`,
 		Example: `  requorum restore-keys /app/db_host

@@ -27,16 +27,16 @@ func NewRestoreCommand(env *wiring.Env) *cobra.Command {
 		Short: "Rebuild the whole cluster from a backup, and prove it",
 		Long: `Rebuilds the cluster from a backup. There are two ways.
 
-With the configuration from init, it shows what it will do and what is lost, and asks. Then it stops etcd, gives every
-member the restored data, starts etcd, and checks that etcd and its clients, such as Patroni, work again. It keeps the
-old data dirs. To undo the restore, run "requorum rollback".
+With the configuration from init, it shows what it will do and what is lost, and asks. Then it stops etcd, restores the
+data on every member, and starts etcd the way init saw it running. It checks that etcd and its clients, such as Patroni,
+work again. It keeps the old data dirs. To undo the restore, run "requorum rollback".
 
 With --data-dir, it needs no configuration, root or SSH. You stop and start etcd yourself:
   1. requorum restore --store STORE --data-dir DIR [--at '10m ago']
   2. Start etcd.
   3. Run the command that step 1 printed, which verifies the restore.
 
-With several members or with Patroni, run step 1 on one host only. It prints all further steps.
+With several members or with Patroni, there are more steps. Run step 1 on one host, and follow what it prints.
 
 It refuses a risky restore, such as one over a healthy cluster, with exit code 14. It then names the flag that accepts
 the risk. After an interruption, repeat the same command.`,
@@ -72,7 +72,7 @@ the risk. After an interruption, repeat the same command.`,
 	cli.AddPlan(cmd, &f.Plan, "show what would be done and change nothing")
 	flags.BoolVar(&f.Resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.ReplaceHealthy, "replace-healthy", "",
-		"restore although the cluster is healthy; give its `NAME`. Writes after the restored point are lost")
+		"restore although the `CLUSTER` with this name is healthy. Writes after the restored point are lost")
 	flags.StringVar(&f.As, "as", "",
 		"restore into a new, separate cluster with this `NAME`, on other members")
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "accept a backup of another cluster")

@@ -42,7 +42,7 @@ func (f *hostlessFlags) add(cmd *cobra.Command) {
 		"with --data-dir: all members, as `NAME=URL,…` (default from the backup)")
 	flags.String("initial-cluster-token", "", "ignored; every restore gets a random `TOKEN`")
 	flags.StringVar(&f.decision, "decision", "",
-		"with several members: the `FILE` that step 1 made for the other hosts")
+		"on the other hosts: restore the same data as on the first one. Step 1 prints which `FILE` to give")
 	flags.StringVar(&f.decision, "finish", "", "step 3: verify the restore; step 1 prints which `FILE` to give")
 
 	f.source.AddCluster(cmd)

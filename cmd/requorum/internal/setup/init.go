@@ -41,7 +41,7 @@ func NewInitCommand(env *wiring.Env) *cobra.Command {
 Run it on a machine with an etcd member, or give --endpoints. It finds the other members, and inspects them by SSH. It
 asks where to store backups, and whether to encrypt them. Without CLUSTER, it chooses the name.
 
-It creates two keys. requorum.key decrypts backups, if you encrypt them; a restore needs it. requorum-signing.key only
+It creates two key files. requorum.key decrypts backups, if you encrypt them; a restore needs it. requorum-signing.key only
 signs new backups.
 
 If you run init as root, and requorum is installed from its deb or rpm package, it writes /etc/requorum/requorum.yaml
@@ -74,9 +74,9 @@ it with another CLUSTER name. Both clusters then share the stores and key files,
 	flags.BoolVar(&f.encrypt, "encrypt", false, "encrypt backups with requorum.key, which is created unless it exists")
 	flags.BoolVar(&f.unencrypted, "unencrypted", false, "do not encrypt backups")
 	flags.BoolVar(&f.shareSecrets, "share-secrets", false,
-		"answer yes to the question whether the service or cron may read the store's credentials and etcd's TLS files")
+		"do not ask before giving the store's credentials and etcd's TLS files to the service or to cron")
 	flags.BoolVar(&f.dailyCheck, "daily-check", false,
-		"answer yes to the question about the daily check")
+		"do not ask before enabling the daily check, which runs as root")
 	flags.BoolVar(&f.cron, "cron", false, "schedule with cron instead of serve: print the lines for a crontab")
 	flags.StringVar(&f.sshUser, "ssh-user", "", "`USER` to log in as on the other members (default yours, then root)")
 	wiring.AddDataDir(flags, &f.dataDir)
