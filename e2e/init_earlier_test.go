@@ -80,20 +80,62 @@ sleep 1; requorum backup dcs; problems stopped`).
 		Exits(t, command.ExitOK, "earlier: 0", "foreign: 0", "running: 1", "stopped: 0")
 }
 
-// A cron job from before init goes on, and the new service was never started.
-func TestRestoreNamesNewerBackupsByFlags(t *testing.T) {
-	t.Parallel()
-	r := inPrivate(t, storeFlags+`
-PATH=$PATH:`+filepath.Dir(etcdtest.Binary(t, "etcdctl", etcdtest.Latest))+`
-up one 2379; etcdctl put changed before; requorum backup $flags; $init
-etcdctl put changed later; etcdctl put new later; requorum backup $flags
-kill $!; wait $! || true; rm -r one
-requorum repair --yes >shown 2>&1; cat shown
-eval $(grep 'requorum restore-keys' shown) --spool-dir s --allow-tmpfs-spool --yes
-echo values: $(etcdctl get --prefix '' --print-value-only)
-requorum restore dcs --plan --replace-healthy dcs 2>&1`).Exits(t, command.ExitOK, "values: later later")
+// earlierSetUp begins a script with a backup by flags, and init after it. captured waits until the changes of a cluster
+// are stored up to a revision.
+func earlierSetUp(t *testing.T) string {
+	t.Helper()
+	return storeFlags + `
+PATH=$PATH:` + filepath.Dir(etcdtest.Binary(t, "etcdctl", etcdtest.Latest)) + `
+captured() { for i in $(seq 600); do find b/$1 -name "*000$2-*" | grep -q changes && return; sleep .1; done; false; }
+serve() { requorum serve "$@" 2>served & for i in $(seq 600); do grep -q 'captured' served && break; sleep .1; done; }
+values() { echo values: $(etcdctl get --prefix '' --print-value-only).; }
+up one 2379; etcd=$!
+etcdctl put changed before; etcdctl put deleted before; requorum backup $flags; $init
+`
+}
 
-	if n := strings.Count(r.Stdout, "has stored later writes"); n != 1 {
-		t.Errorf("the warning is shown %d times, and only the repair needs it:\n%s", n, r.Stdout)
+// A job from before init goes on, and the new service was never started.
+func TestRestoreNamesLaterWritesOfAJob(t *testing.T) {
+	t.Parallel()
+	const writes = "etcdctl put changed later; etcdctl del deleted; "
+	for name, job := range map[string]string{
+		"cron":  writes + "requorum backup $flags",
+		"serve": "serve $flags; " + writes + "captured default 5; sleep 1",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := inPrivate(t, earlierSetUp(t)+job+`
+kill $etcd; wait $etcd || true; rm -r one
+requorum repair --yes >shown 2>&1; cat shown
+requorum backup $flags || true
+eval $(grep 'requorum export' shown) --spool-dir s --allow-tmpfs-spool
+eval $(grep 'requorum restore .*--from' shown) --yes 2>&1
+values`).Exits(t, command.ExitOK, "values: later.")
+
+			if n := strings.Count(r.Stdout, "has stored later writes"); n != 1 {
+				t.Errorf("the warning is shown %d times, and only the repair needs it:\n%s", n, r.Stdout)
+			}
+		})
+	}
+}
+
+// The restore has a newer source than the backups by flags.
+func TestRestoreIgnoresOlderBackupsByFlags(t *testing.T) {
+	t.Parallel()
+	const writes = "etcdctl put changed later; etcdctl del deleted; "
+	for name, outage := range map[string]string{
+		"captured changes": "serve; " + writes + "captured dcs 5; requorum check dcs; kill -9 $etcd; rm -r one",
+		"a disk":           "etcdctl put changed between; requorum backup $flags; " + writes + "kill $etcd",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := inPrivate(t, earlierSetUp(t)+outage+`
+wait $etcd || true
+requorum restore dcs --yes 2>&1; values`).Exits(t, command.ExitOK, "values: later.")
+
+			if strings.Contains(r.Stdout, "has stored later writes") {
+				t.Errorf("the restore advises an older state:\n%s", r.Stdout)
+			}
+		})
 	}
 }

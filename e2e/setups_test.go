@@ -36,6 +36,16 @@ up() {
 `+script)
 }
 
+// The key of the backups is kept elsewhere, so the configuration does not name it.
+func TestRepairHandsOnTheKey(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+up one 2379
+${init/--unencrypted/--recipient $(requorum keygen -f kept.key 2>&1 | grep -o -m 1 'age1[a-z0-9]*')} || [ $? = 3 ]
+kill $!; wait $! || true; rm -r one
+requorum repair --yes --identity-file kept.key`).Exits(t, command.ExitOK, "is repaired")
+}
+
 // init finds an etcd that was upgraded since its start, among a proxy and another etcd with the same peer URL.
 func TestInitAmongOthers(t *testing.T) {
 	t.Parallel()

@@ -67,6 +67,6 @@ type extraReason string
 
 const (
 	onRequest  extraReason = "it was requested"
-	forCapture extraReason = "an extra backup, because the saving of new writes has just begun"
+	forCapture extraReason = "serve takes an extra backup whenever it begins to save new writes"
 	forMembers extraReason = "the newest backup does not have the present members"
 )

@@ -120,6 +120,23 @@ func inheritFlags(given, taken map[string]*pflag.Flag) []advice.Flag {
 	return flags
 }
 
+// WithOverrides returns a command with those flags of this call that replace settings of the configuration, such as
+// --identity-file, if that command takes them.
+func WithOverrides(a *App, c advice.Command) advice.Command {
+	cmd, _, err := a.root.Find(strings.Fields(c.Verb))
+	if err != nil {
+		return c
+	}
+
+	given, taken := SourceFlags(a.Flags), SourceFlags(cmd.Flags())
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		if taken[name] != nil {
+			c = c.With(FlagsOf("--"+taken[name].Name, given[name])...)
+		}
+	}
+	return c
+}
+
 // FlagsOf returns the value of a parsed flag as flags with this name. The default needs no flag.
 func FlagsOf(name string, f *pflag.Flag) []advice.Flag {
 	switch list, isList := f.Value.(pflag.SliceValue); {

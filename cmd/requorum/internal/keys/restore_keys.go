@@ -53,13 +53,13 @@ It skips keys that have a lease, and Patroni's keys (except "config").
 Before it writes, it saves a safety copy, which is kept for 30 days. The output ends with the command that undoes
 the writes. After an interruption, repeat the same command.
 
-A script cannot confirm, so it must always give --overwrite to put back a changed key.
-
-Exit code 3 means that a key was left out, because it changed during the run or its old value is unknown.`,
+If a key changes during the run, or its old value is unknown, that key stays as it is, and the exit code is 3.`,
 		Example: `  requorum restore-keys /app/db_host
   requorum restore-keys /app/db_host --store /mnt/backups
   requorum restore-keys --prefix /app/ --at "2h ago"
-  requorum restore-keys prod --prefix /app/ --at "2h ago" --overwrite --yes`,
+
+  # In a script, use this form:
+  requorum restore-keys prod /app/db_host --at "2h ago" --overwrite --yes`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			flagsNameKeys := len(f.Prefixes)+len(f.keys) > 0 || f.undo != ""
 			if len(args) == 1 && !flagsNameKeys && !f.all && isNoCluster(env.App, cmd, args[0]) {

@@ -76,7 +76,7 @@ After an interruption, repeat the same command.`,
 	flags.StringVar(&f.from, "from", "",
 		"if a restore is needed, take the data from this `SOURCE`, such as file:PATH for a snapshot file")
 	flags.StringArrayVar(&f.gone, "gone", nil,
-		"continue without member `NAME` and its Patroni node, which must never come back; may be repeated")
+		"the machine of member `NAME` is lost for good, so continue without it and its Patroni node; may be repeated")
 	flags.StringArrayVar(&f.answers.Fenced, "fenced", nil,
 		"if you have replaced the machine of member `NAME`: confirm that the old one is powered off for good; "+
 			"may be repeated")
@@ -317,7 +317,12 @@ func (r *repairRun) endAlarm(ctx context.Context, c diagnosis.Cause) error {
 // runCommand runs the command of a remedy as if the person had typed it. The repair continues after a command that is
 // partly done.
 func (r *repairRun) runCommand(ctx context.Context, cause diagnosis.CauseReport, command advice.Command) error {
-	command = r.WithSource(command)
+	if r.source.Given() {
+		command = r.WithSource(command)
+	} else {
+		command = cli.WithOverrides(r.App, command)
+	}
+
 	args := slices.Concat(strings.Fields(command.Verb), command.Args)
 	for _, f := range command.Flags {
 		if args = append(args, f.Name); f.Value != "" {

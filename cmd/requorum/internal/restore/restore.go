@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -23,13 +24,13 @@ func NewRestoreCommand(env *wiring.Env) *cobra.Command {
 	var f wiring.RestoreFlags
 	var local hostlessFlags
 	cmd := &cobra.Command{
-		Use:   "restore CLUSTER",
+		Use:   "restore [CLUSTER]",
 		Short: "Rebuild the whole cluster from a backup, and prove it",
 		Long: `Rebuilds the cluster from a backup. There are two ways.
 
-With the configuration from init, it shows what it will do and what is lost, and asks. Then it stops etcd, restores the
-data on every member, and starts etcd the way init saw it running. It checks that etcd and its clients, such as Patroni,
-work again. It keeps the old data dirs. To undo the restore, run "requorum rollback".
+With the configuration from init, run "requorum restore CLUSTER". It shows what it will do and what is lost, and asks.
+Then it stops etcd, restores the data on every member, and starts etcd the way init saw it running. It checks that etcd
+and its clients, such as Patroni, work again. It keeps the old data dirs. To undo the restore, run "requorum rollback".
 
 With --data-dir, it needs no configuration, root or SSH. You stop and start etcd yourself:
   1. requorum restore --store STORE --data-dir DIR [--at '10m ago']
@@ -129,9 +130,6 @@ func prepareRestore(ctx context.Context, env *wiring.Env, name string,
 	if err := t.ApplyGone(ctx, &f); err != nil {
 		return nil, nil, err
 	}
-	if wantsNewest := f.At == "" && f.Before == "" && f.As == ""; wantsNewest {
-		wiring.WarnOfNewerUnnamed(ctx, t)
-	}
 	if t.Narrate(); t.Brief != nil {
 		t.Brief.Gone = f.Gone
 	}
@@ -146,11 +144,21 @@ func runRestore(ctx context.Context, env *wiring.Env, name string, f wiring.Rest
 	if err != nil {
 		return err
 	}
+
+	namesState := f.At != "" || f.Before != "" || strings.HasPrefix(f.From, "file:")
+	if !namesState && f.As == "" {
+		wiring.FindLaterUnnamed(ctx, t)
+	}
+
 	if f.Plan {
 		plan, err := r.Plan(ctx)
 		return showPlan(t, plan, err)
 	}
+
 	report, err := r.Run(t.WaitWhileBusy(ctx))
+	if report.OK {
+		defer wiring.WarnOfLaterUnnamed(t, report.Source.Revision, advice.Each("--replace-healthy", t.Cluster.Name)...)
+	}
 	if report.OK && f.Members != "" {
 		t.PrintNote("%s is not configured yet: add it to the configuration, with the members of %s and stores: [%s], "+
 			"so that it is backed up from now on", f.As, f.Members, strings.Join(t.Cluster.Stores, ", "))
@@ -169,6 +177,7 @@ func showPlan(t *wiring.Target, plan restore.Plan, err error) error {
 	}
 	if plan.TargetRevision > 0 || plan.Replace != nil { // else planning has ended before it had a source
 		t.PrintPlan(t.Out, plan)
+		wiring.WarnOfLaterUnnamed(t, plan.Source.Revision)
 	}
 	if err == nil && t.Brief != nil && !t.IsRemedy {
 		fmt.Fprintln(t.Prose(t.Out), "Nothing was changed. To do it:", t.Repeat(nil, "plan", "dry-run"))

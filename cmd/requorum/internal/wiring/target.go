@@ -44,6 +44,8 @@ type Target struct {
 	IdentityFile *seal.IdentityFile // if it was read already
 	Progress     restore.Progress   // of restores, if it is not the reporter
 	Brief        *summary.Writer    // see Narrate; nil for other commands, and with -v
+
+	laterUnnamed *storedState // see FindLaterUnnamed
 }
 
 // WithLog returns the same target with another log.

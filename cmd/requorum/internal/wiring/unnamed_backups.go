@@ -1,6 +1,7 @@
 package wiring
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -50,55 +51,63 @@ func hasObject(ctx context.Context, s storage.Store, prefix string) bool {
 	return false
 }
 
+// A storedState is the newest state in a repository, as far as its listings show it. Nothing of it was downloaded.
+type storedState struct {
+	backup   catalog.Manifest
+	revision int64 // that of the backup, or of the last captured change after it
+	time     time.Time
+}
+
 // HasUnnamedJob reports whether the cluster default has a state of this etcd from after the last backup of t.
 func HasUnnamedJob(ctx context.Context, t *Target) bool {
 	unnamed, own, ok := findNewestOfBoth(ctx, t)
-	return ok && unnamed.Time.After(own.Backup.Time)
+	return ok && unnamed.time.After(own.backup.Time)
 }
 
-// WarnOfNewerUnnamed warns if the cluster default has writes of this etcd that the backups of t lack.
-func WarnOfNewerUnnamed(ctx context.Context, t *Target) {
-	unnamed, own, ok := findNewestOfBoth(ctx, t)
-	if !ok || unnamed.Revision <= own.Revision {
+// FindLaterUnnamed prepares [WarnOfLaterUnnamed]. It must precede a restore, which begins a new history.
+func FindLaterUnnamed(ctx context.Context, t *Target) {
+	if unnamed, own, ok := findNewestOfBoth(ctx, t); ok && unnamed.revision > own.revision {
+		t.laterUnnamed = &unnamed
+	}
+}
+
+// WarnOfLaterUnnamed warns if the cluster default has writes of this etcd after the revision that is restored. flags
+// are what a restore of that state needs besides its source.
+func WarnOfLaterUnnamed(t *Target, restored int64, flags ...advice.Flag) {
+	later := t.laterUnnamed
+	if later == nil || later.revision <= restored {
 		return
 	}
 
-	putBack := advice.Run("restore-keys", config.DefaultCluster).
-		With(advice.Switch("--all-keys"), advice.Switch("--overwrite")).With(describeByFlags(t)...)
-	t.PrintNote("warning: a job without this configuration has stored later writes of this etcd, as cluster %q: up to "+
-		"revision %d instead of %d. The restore does not use them. To put them back afterwards:\n  %s",
-		config.DefaultCluster, unnamed.Revision, own.Revision, putBack)
+	const file = "later.db"
+	useFile := advice.Run("restore", t.Cluster.Name).With(advice.Each("--from", "file:"+file)...).With(flags...)
+	t.PrintNote("warning: a job without this configuration has stored later writes of this etcd, as cluster %q. They "+
+		"reach revision %d, and this restore only %d. To restore the later state instead:\n  %s\n  %s",
+		config.DefaultCluster, later.revision, restored, later.export(t, file), t.Spell(useFile.Command))
 }
 
-// describeByFlags returns the flags with which restore-keys reaches the stores and the etcd of t. They have no secret.
-func describeByFlags(t *Target) (flags []advice.Flag) {
-	add := func(name, value string) {
-		if value != "" {
-			flags = append(flags, advice.Flag{Name: name, Value: value})
-		}
+// export returns the command that writes the state to a file. It names the state, because the job may store more.
+func (s storedState) export(t *Target, file string) advice.Choice {
+	at := s.backup.ID
+	if s.revision > s.backup.Revision {
+		// A revision would be searched for in the history that the restore begins. The time is rounded down.
+		at = s.time.Add(time.Second).UTC().Format(time.RFC3339)
 	}
 
+	command := advice.Run("export", config.DefaultCluster).With(advice.At(at)).With(advice.Each("-f", file)...)
 	for _, name := range t.Cluster.Stores {
-		add("--store", t.Config.Stores[name].URL())
+		command = command.With(advice.Each("--store", t.Config.Stores[name].URL())...)
 	}
-	for _, endpoint := range t.Cluster.Endpoints {
-		add("--endpoints", string(endpoint))
+	if s.backup.Sealed() {
+		key := cmp.Or(string(t.Cluster.IdentityFile), cli.KeyFlag.Value)
+		command = command.With(advice.Each(cli.KeyFlag.Name, key)...)
 	}
-
-	if tls := t.Cluster.TLS; tls != nil {
-		add("--ca", string(tls.CA))
-		add("--cert", string(tls.Cert))
-		add("--cert-key", string(tls.Key))
-		add("--server-name", tls.ServerName)
-	}
-	add("--user", t.Cluster.Username)
-	add("--password-file", string(t.Cluster.PasswordFile))
-	return flags
+	return command
 }
 
 // findNewestOfBoth returns the newest states of the cluster default and of t. It reports whether both are known, and
 // are of the same etcd.
-func findNewestOfBoth(ctx context.Context, t *Target) (unnamed, own state.Point, ok bool) {
+func findNewestOfBoth(ctx context.Context, t *Target) (unnamed, own storedState, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, unnamedWait)
 	defer cancel()
 
@@ -115,17 +124,22 @@ func findNewestOfBoth(ctx context.Context, t *Target) (unnamed, own state.Point,
 		return unnamed, own, false
 	}
 	own, err = findNewest(ctx, repo)
-	return unnamed, own, err == nil && setup.AreOfOneCluster(*unnamed.Manifest, *own.Manifest)
+	return unnamed, own, err == nil && setup.AreOfOneCluster(unnamed.backup, own.backup)
 }
 
-// findNewest returns the newest state in a repository, which has a manifest.
-func findNewest(ctx context.Context, repo *repository.Repository) (state.Point, error) {
+func findNewest(ctx context.Context, repo *repository.Repository) (storedState, error) {
 	finder := state.Load(ctx, repo, cli.Now())
-	defer finder.Close()
-
-	point, err := finder.Resolve(ctx, state.Request{Stored: true})
-	if err == nil && point.Manifest == nil {
-		err = catalog.ErrNothingToRestore
+	latest, _, err := catalog.Find(finder.Lines, finder.Snaps, "latest", finder.Now)
+	if err != nil {
+		return storedState{}, err
 	}
-	return point, err
+	backup, err := repo.Manifest(ctx, latest)
+	if err != nil {
+		return storedState{}, err
+	}
+
+	if end := finder.Captured(ctx, latest.Revision).End(latest.Line, finder.Snaps); end.Last > latest.Revision {
+		return storedState{backup: backup, revision: end.Last, time: end.Time}, nil
+	}
+	return storedState{backup: backup, revision: latest.Revision, time: backup.Time}, nil
 }
