@@ -36,6 +36,19 @@ up() {
 `+script)
 }
 
+// Flags cannot sign the record of a restore, but the configuration on the same machine can.
+func TestRestoreByFlagsBesideAConfiguration(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+up one 2379; $init
+kill $!; wait $! || true; rm -r one
+requorum restore dcs --store b --data-dir $PWD/one --spool-dir s --allow-tmpfs-spool >first 2>&1; cat first
+up one 2379
+eval $(grep -e --finish first | grep -o 'requorum restore .*') >second 2>&1 || true; cat second
+eval $(grep -A 1 'configuration of this machine' second | grep -o 'requorum restore .*')
+requorum backup dcs; requorum check dcs`).Exits(t, command.ExitOK, "configuration of this machine", "0 problems")
+}
+
 // The key of the backups is kept elsewhere, so the configuration does not name it.
 func TestRepairHandsOnTheKey(t *testing.T) {
 	t.Parallel()

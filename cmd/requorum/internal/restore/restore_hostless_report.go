@@ -191,12 +191,19 @@ func (c hostlessCall) showUnrecorded(t *wiring.Target, why string, r wiring.Reco
 			With(advice.Flag{Name: "--finish", Value: decision}).
 			With(advice.Each("--without", c.flags.Without...)...)
 	}
+	c.say("The restore is not recorded, so the next backup raises an alarm: %s.", safetext.Line(why))
+
+	isConfiguredHere := r.IsConfigured && t.IsByFlags() && t.ReadableConfig().Clusters[t.Cluster.Name] != nil
+	if isConfiguredHere {
+		c.say("To record it with the configuration of this machine, run:")
+		c.sayCommand(finishWith(c.decision).String())
+		return
+	}
+
 	command := finishWith(filepath.Base(c.decision))
 	if !r.IsConfigured {
 		command = t.WithSource(command)
 	}
-
-	c.say("The restore is not recorded, so the next backup raises an alarm: %s.", safetext.Line(why))
 	c.say("Copy %s to the machine that takes the backups, and run there:", c.decision)
 	c.sayCommand(command.String())
 
