@@ -182,7 +182,7 @@ func (s *session) accept() {
 		s.note.begin(s.own, s.secret, s.last, s.tag)
 	}
 	s.Log.Info("changes are captured", "member", s.member.Label(), "after", s.last, "stream", s.own.Name,
-		onscreen.Reword("from now on, changes are captured and saved to the store every %s", s.Interval),
+		onscreen.Reword("changes are captured continuously, and saved to the store every %s", s.Interval),
 		onscreen.Say("saving every change between backups"))
 	s.noteWatching(s.own)
 	s.Tried()

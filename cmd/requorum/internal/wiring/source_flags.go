@@ -79,7 +79,7 @@ func (f *SourceFlags) AddSpool(cmd *cobra.Command) {
 // AddRecipients adds the flag for the keys that encrypt backups.
 func (f *SourceFlags) AddRecipients(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&f.Recipients, "recipient", nil,
-		"encrypt to this `RECIPIENT`, an age public key; may be repeated")
+		"encrypt any new backup to this `RECIPIENT`, an age public key; may be repeated")
 	cli.MarkSource(cmd, "recipient")
 }
 
