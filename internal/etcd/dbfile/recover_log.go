@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -264,21 +263,6 @@ func regainsSize(path string) bool {
 		}
 	}
 	return false
-}
-
-// refuseFalseLength returns an error if the record at an offset has a length that etcd cannot have written. etcd takes
-// such a record for an incomplete last one, but a crash cannot change a length, which lies within one sector.
-func refuseFalseLength(f *os.File, offset int64) error {
-	var field [8]byte
-	if n, _ := f.ReadAt(field[:], offset); n < len(field) { // refuseHole and refuseLostEnd judge the rest
-		return nil
-	}
-
-	field[7] = 0 // this byte has the size of the padding
-	if length := binary.LittleEndian.Uint64(field[:]); length > math.MaxInt32 {
-		return fmt.Errorf("the length of its record at byte %d is damaged", offset)
-	}
-	return nil
 }
 
 // refuseHole returns an error if a log file continues after what etcd takes for its end: a record length or a sector

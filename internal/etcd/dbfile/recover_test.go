@@ -248,13 +248,6 @@ func TestLogDamage(t *testing.T) {
 	for record < middle {
 		record += 8 + int(binary.LittleEndian.Uint32(data[record:])) + int(data[record+7]&7)
 	}
-	copy(zeroed[record:], "XXXXXXXX")
-	if err := os.WriteFile(file, zeroed, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if hurt, err := dbfile.ReadLog(t.Context(), wal); err != nil || !strings.Contains(hurt.Damage, "length") {
-		t.Errorf("after an overwritten length in the middle: log %+v, error %v", hurt, err)
-	}
 	clear(zeroed[record : record+8])
 	if err := os.WriteFile(file, zeroed, 0o600); err != nil {
 		t.Fatal(err)
