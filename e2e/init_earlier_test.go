@@ -99,7 +99,9 @@ func TestRestoreNamesLaterWritesOfAJob(t *testing.T) {
 	t.Parallel()
 	const writes = "etcdctl put changed later; etcdctl del deleted; "
 	for name, job := range map[string]string{
-		"cron":  writes + "requorum backup $flags",
+		"cron": writes + "requorum backup $flags",
+		"cron with a key": writes + "flags+=\" --recipient $(requorum keygen -f job.key 2>&1 | " +
+			"grep -o -m 1 'age1[a-z0-9]*')\"; requorum backup $flags",
 		"serve": "serve $flags; " + writes + "captured default 5; sleep 1",
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -108,7 +110,7 @@ func TestRestoreNamesLaterWritesOfAJob(t *testing.T) {
 kill $etcd; wait $etcd || true; rm -r one
 requorum repair --yes >shown 2>&1; cat shown
 requorum backup $flags || true
-eval $(grep 'requorum export' shown) --spool-dir s --allow-tmpfs-spool
+eval $(grep 'requorum export' shown | sed s/KEY_FILE_OF_THAT_JOB/job.key/) --spool-dir s --allow-tmpfs-spool
 eval $(grep 'requorum restore .*--from' shown) --yes 2>&1
 values`).Exits(t, command.ExitOK, "values: later.")
 

@@ -18,9 +18,11 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// outcomeVerbs say what the restore of a drill has done.
-var outcomeVerbs = map[drills.Outcome]string{
-	drills.Proven: "succeeded", drills.Missed: "missed an objective", drills.Failed: "failed",
+// outcomeReasons explain the outcomes of a drill in the log.
+var outcomeReasons = map[drills.Outcome]string{
+	drills.Proven: "its test restore in a sandbox has passed all checks",
+	drills.Missed: "its test restore in a sandbox has worked, but missed an objective",
+	drills.Failed: "it could not prove a restore",
 }
 
 // drillFailure describes for a person why a drill failed.
@@ -50,8 +52,7 @@ func DrillWork(t *wiring.Target) daemon.Work {
 		log.Info("the drill is reported", "outcome", string(report.Outcome), "source", report.Source.ID,
 			"rpo_seconds", roundSeconds(report.RPOSeconds), "rto_seconds", roundSeconds(report.RTOSeconds),
 			"report", report.Report,
-			onscreen.Reword("the test restore has %s, so the drill is reported as %s",
-				outcomeVerbs[report.Outcome], report.Outcome),
+			onscreen.Reword("the drill is reported as %s, because %s", report.Outcome, outcomeReasons[report.Outcome]),
 			onscreen.Say("drill result: %s (report: requorum drills show %s)", report.Outcome, report.ID))
 		if f := report.Failure; f != nil && report.Outcome == drills.Missed {
 			text := fmt.Sprintf("%s (drill %s, which proved the restore); try: %s", f.Found, report.ID, f.Try)

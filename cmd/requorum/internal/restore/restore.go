@@ -29,8 +29,9 @@ func NewRestoreCommand(env *wiring.Env) *cobra.Command {
 		Long: `Rebuilds the cluster from a backup. There are two ways.
 
 With the configuration from init, run "requorum restore CLUSTER". It shows what it will do and what is lost, and asks.
-Then it stops etcd, restores the data on every member, and starts etcd the way init saw it running. It checks that etcd
-and its clients, such as Patroni, work again. It keeps the old data dirs. To undo the restore, run "requorum rollback".
+Then it stops etcd, restores the data on every member, and starts etcd again with its usual unit or command. It checks
+that etcd and its clients, such as Patroni, work again, and takes a new backup. It keeps the old data dirs. To undo
+the restore, run "requorum rollback".
 
 With --data-dir, it needs no configuration, root or SSH. You stop and start etcd yourself:
   1. requorum restore --store STORE --data-dir DIR [--at '10m ago']
@@ -39,8 +40,8 @@ With --data-dir, it needs no configuration, root or SSH. You stop and start etcd
 
 With several members or with Patroni, there are more steps. Run step 1 on one host, and follow what it prints.
 
-It refuses a risky restore, such as one over a healthy cluster, with exit code 14. It then names the flag that accepts
-the risk. After an interruption, repeat the same command.`,
+It refuses a risky restore (exit code 14), such as one over a healthy cluster. It then names the flag that accepts the
+risk. After an interruption, repeat the same command.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
 				return cli.Usage("to restore backup %s: %s", args[1], env.Mention("restore", args[0], "--at", args[1]))

@@ -1,8 +1,8 @@
 package wiring
 
 import (
-	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
 	"time"
@@ -79,7 +79,7 @@ func WarnOfLaterUnnamed(t *Target, restored int64, flags ...advice.Flag) {
 		return
 	}
 
-	const file = "later.db"
+	file := fmt.Sprintf("revision-%d.db", later.revision) // a file of an earlier outage must not be restored
 	useFile := advice.Run("restore", t.Cluster.Name).With(advice.Each("--from", "file:"+file)...).With(flags...)
 	t.PrintNote("warning: a job without this configuration has stored later writes of this etcd, as cluster %q. They "+
 		"reach revision %d, and this restore only %d. To restore the later state instead:\n  %s\n  %s",
@@ -98,11 +98,18 @@ func (s storedState) export(t *Target, file string) advice.Choice {
 	for _, name := range t.Cluster.Stores {
 		command = command.With(advice.Each("--store", t.Config.Stores[name].URL())...)
 	}
-	if s.backup.Sealed() {
-		key := cmp.Or(string(t.Cluster.IdentityFile), cli.KeyFlag.Value)
-		command = command.With(advice.Each(cli.KeyFlag.Name, key)...)
+	if !s.backup.Sealed() {
+		return command
 	}
-	return command
+
+	key := "KEY_FILE_OF_THAT_JOB"
+	canDecrypt := func(r config.Recipient) bool { return slices.Contains(s.backup.Recipients, string(r)) }
+	if t.Cluster.IdentityFile != "" && slices.ContainsFunc(t.Cluster.Recipients, canDecrypt) {
+		key = string(t.Cluster.IdentityFile)
+	}
+
+	// A key file can name signers, and flags sign nothing.
+	return command.With(advice.Each("--identity-file", key)...).With(advice.Switch("--allow-unsigned"))
 }
 
 // findNewestOfBoth returns the newest states of the cluster default and of t. It reports whether both are known, and
