@@ -36,6 +36,18 @@ up() {
 `+script)
 }
 
+// The question asks for the name of the only cluster. Without a question, the call must have it.
+func TestRestoreImpliesTheOnlyCluster(t *testing.T) {
+	t.Parallel()
+	need.Programs(t, "script")
+	inPrivate(t, `
+up one 2379; $init
+kill $!; wait $! || true; rm -r one
+script -qec 'requorum restore --yes' /dev/null </dev/null || echo "with --yes: exit code $?"
+echo dcs | script -qec 'REQUORUM_DETAIL= requorum restore' /dev/null`).
+		Exits(t, command.ExitOK, "with --yes: exit code 2", "is restored")
+}
+
 // Flags cannot sign the record of a restore, but the configuration on the same machine can.
 func TestRestoreByFlagsBesideAConfiguration(t *testing.T) {
 	t.Parallel()

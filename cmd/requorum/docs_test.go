@@ -118,7 +118,12 @@ func document(w *strings.Builder, c *cobra.Command) {
 	if c.Hidden {
 		return
 	}
-	fmt.Fprintf(w, "\n### `%s`\n\n%s.\n\n", c.CommandPath(), strings.TrimSuffix(c.Short, "."))
+	fmt.Fprintf(w, "\n### `%s`\n\n", c.CommandPath())
+
+	verb, _, _ := strings.Cut(c.Short, " ")
+	if isRestated := strings.HasPrefix(c.Long, verb+"s "); !isRestated {
+		fmt.Fprintf(w, "%s.\n\n", strings.TrimSuffix(c.Short, "."))
+	}
 	if c.Long != "" {
 		fmt.Fprintf(w, "%s\n\n", markdown(c.Long))
 	}

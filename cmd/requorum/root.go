@@ -43,7 +43,7 @@ func newRoot(env *wiring.Env) *cobra.Command {
 func implyCluster(a *cli.App, root *cobra.Command) {
 	for _, name := range []string{"lines", "show", "verify", "keep", "copy", "export", "import", "get", "log", "diff",
 		"open", "kube get", "kube log", "kube diff", "runs acknowledge", "maintenance", "drill", "drills export",
-		"drills verify", "restore-keys"} {
+		"drills verify", "restore-keys", "restore"} {
 		cmd, _, _ := root.Find(strings.Fields(name))
 		a.ImplyCluster(cmd)
 	}

@@ -18,11 +18,12 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// outcomeReasons explain the outcomes of a drill in the log.
-var outcomeReasons = map[drills.Outcome]string{
-	drills.Proven: "its test restore in a sandbox has passed all checks",
-	drills.Missed: "its test restore in a sandbox has worked, but missed an objective",
-	drills.Failed: "it could not prove a restore",
+// describeDrill returns the words of the text log for a drill that has ended with err.
+func describeDrill(outcome drills.Outcome, err error) string {
+	if err == nil { // so the report is stored, too
+		return "a test restore in a sandbox has passed; the drill is reported in the store"
+	}
+	return "a restore was rehearsed, and the drill is reported as " + string(outcome)
 }
 
 // drillFailure describes for a person why a drill failed.
@@ -52,7 +53,7 @@ func DrillWork(t *wiring.Target) daemon.Work {
 		log.Info("the drill is reported", "outcome", string(report.Outcome), "source", report.Source.ID,
 			"rpo_seconds", roundSeconds(report.RPOSeconds), "rto_seconds", roundSeconds(report.RTOSeconds),
 			"report", report.Report,
-			onscreen.Reword("the drill is reported as %s, because %s", report.Outcome, outcomeReasons[report.Outcome]),
+			onscreen.Reword("%s", describeDrill(report.Outcome, err)),
 			onscreen.Say("drill result: %s (report: requorum drills show %s)", report.Outcome, report.ID))
 		if f := report.Failure; f != nil && report.Outcome == drills.Missed {
 			text := fmt.Sprintf("%s (drill %s, which proved the restore); try: %s", f.Found, report.ID, f.Try)

@@ -3,6 +3,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,7 +29,7 @@ func NewRestoreCommand(env *wiring.Env) *cobra.Command {
 		Short: "Rebuild the whole cluster from a backup, and prove it",
 		Long: `Rebuilds the cluster from a backup. There are two ways.
 
-With the configuration from init, run "requorum restore CLUSTER". It shows what it will do and what is lost, and asks.
+With the configuration from init, run "requorum restore". It shows what it will do and what is lost, and asks.
 Then it stops etcd, restores the data on every member, and starts etcd again with its usual unit or command. It checks
 that etcd and its clients, such as Patroni, work again, and takes a new backup. It keeps the old data dirs. To undo
 the restore, run "requorum rollback".
@@ -40,11 +41,12 @@ With --data-dir, it needs no configuration, root or SSH. You stop and start etcd
 
 With several members or with Patroni, there are more steps. Run step 1 on one host, and follow what it prints.
 
-It refuses a risky restore (exit code 14), such as one over a healthy cluster. It then names the flag that accepts the
-risk. After an interruption, repeat the same command.`,
+Both ways refuse a risky restore (exit code 14), such as one over a healthy cluster. The message names the flag that
+accepts the risk. After an interruption, repeat the same command.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
-				return cli.Usage("to restore backup %s: %s", args[1], env.Mention("restore", args[0], "--at", args[1]))
+				name := cmp.Or(args[0], "CLUSTER") // beside --store, none is implied
+				return cli.Usage("to restore backup %s: %s", args[1], env.Mention("restore", name, "--at", args[1]))
 			}
 			if local.isHostless() || env.HasSourceFlags(cmd) { // nothing is overwritten then
 				return cli.MaxArgs(1)(cmd, args)
