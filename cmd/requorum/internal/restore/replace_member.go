@@ -27,7 +27,7 @@ and "requorum rollback" abandons the replacement.`,
 	}
 	flags := cmd.Flags()
 	cli.AddPlan(cmd, &f.Plan, "show what would be done and change nothing")
-	flags.BoolVarP(&f.Yes, "yes", "y", false, "skip the confirmation; a risky call is still refused")
+	flags.BoolVarP(&f.Yes, "yes", "y", false, "skip the confirmation; all safety checks still apply")
 	flags.BoolVar(&f.Resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.TakeOver, "take-over", "", "continue the run with the ID `RUN`, whose process has died")
 	flags.StringVar(&f.ReplaceHealthy, "replace-healthy", "", "replace the member `NAME` although it serves, or is ahead")

@@ -71,8 +71,9 @@ accepts the risk. After an interruption, repeat the same command.`,
 			"(default: the newest backup, and the writes saved since)")
 	flags.StringVar(&f.Before, "before", "", "go back to just before the last change of `KEY`")
 	flags.StringVar(&f.From, "from", "",
-		"take the data from this `SOURCE`: \"store\" (the backups), \"store:NAME\" (one store), \"file:PATH\", or "+
-			"\"survivor:MEMBER\" (a member's data dir). Without this flag, requorum chooses, and shows its choice")
+		"take the data from this `SOURCE`: \"file:PATH\" (a snapshot), \"survivor:MEMBER\" (a member's data dir), "+
+			"\"store:NAME\" (the backups in one store), or just \"store\" (those in any store). "+
+			"Without this flag, requorum chooses, and shows its choice")
 	cli.AddPlan(cmd, &f.Plan, "show what would be done and change nothing")
 	flags.BoolVar(&f.Resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.ReplaceHealthy, "replace-healthy", "",

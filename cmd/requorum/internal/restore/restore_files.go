@@ -48,7 +48,7 @@ gets a configuration for kubeadm init.`,
 	wiring.AddAt(cmd, &f.At)
 	cmd.Flag("at").Usage = "`REVISION`, moment or ID of the backup (default the newest)" // capture has no files
 	flags := cmd.Flags()
-	flags.BoolVarP(&f.Yes, "yes", "y", false, "skip the confirmation; a risky call is still refused")
+	flags.BoolVarP(&f.Yes, "yes", "y", false, "skip the confirmation; all safety checks still apply")
 	cli.AddPlan(cmd, &f.Plan, "show the paths, and write nothing")
 	flags.StringArrayVar(&f.Without, "without", nil, "leave the member or the machine `NAME` out; may be repeated")
 	flags.BoolVar(&f.ControlPlane.OtherCA, "other-ca", false, "replace the CA of a control plane that is set up")

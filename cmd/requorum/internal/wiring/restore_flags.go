@@ -51,7 +51,7 @@ type RestoreFlags struct {
 // Add adds the flags that both commands have.
 func (f *RestoreFlags) Add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.BoolVarP(&f.Yes, "yes", "y", false, "skip the confirmation; a risky call is still refused")
+	flags.BoolVarP(&f.Yes, "yes", "y", false, "skip the confirmation; all safety checks still apply")
 	flags.StringVar(&f.TakeOver, "take-over", "", "continue the run with the ID `RUN`, whose process has died")
 	flags.StringVar(&f.Members, "members", "",
 		"with --as: `FILE` that lists the new members, as in a configuration")
