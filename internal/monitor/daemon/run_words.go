@@ -67,6 +67,6 @@ type extraReason string
 
 const (
 	onRequest  extraReason = "it was requested"
-	forCapture extraReason = "one extra backup, to cover the time before the capture began"
+	forCapture extraReason = "one extra backup, as the starting point for saving new writes"
 	forMembers extraReason = "the newest backup does not have the present members"
 )

@@ -35,11 +35,13 @@ that etcd and its clients, such as Patroni, work again, and takes a new backup. 
 the restore, run "requorum rollback".
 
 With --data-dir, it needs no configuration, root or SSH. You stop and start etcd yourself:
-  1. requorum restore --store STORE --data-dir DIR [--at '10m ago']
+  1. Stop etcd if it runs. Then restore the data:
+     requorum restore --store STORE --data-dir DIR [--at '10m ago']
   2. Start etcd.
   3. Run the command that step 1 printed, which verifies the restore.
 
-With several members or with Patroni, there are more steps. Run step 1 on one host, and follow what it prints.
+With several members or with Patroni, there are more steps. Stop etcd on every host, restore the data on one of
+them, and follow the printed steps.
 
 Both ways refuse a risky restore (exit code 14), such as one over a healthy cluster. The message names the flag that
 accepts the risk. After an interruption, repeat the same command.`,

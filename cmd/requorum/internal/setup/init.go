@@ -41,8 +41,8 @@ func NewInitCommand(env *wiring.Env) *cobra.Command {
 Run it on a machine with an etcd member, or give --endpoints. It finds the other members, and inspects them by SSH. It
 asks where to store backups, and whether to encrypt them. Without CLUSTER, it chooses the name.
 
-It creates two key files. requorum.key decrypts backups, if you encrypt them; a restore needs it. requorum-signing.key only
-signs new backups.
+It creates two key files. requorum.key decrypts backups, if you encrypt them; a restore needs it. requorum-signing.key
+only signs new backups.
 
 If you run init as root, and requorum is installed from its deb or rpm package, it writes /etc/requorum/requorum.yaml
 and enables the systemd service. The service gets the store's credentials and etcd's TLS files only if you agree.
