@@ -140,7 +140,8 @@ func noteRanges(ctx context.Context, t *wiring.Target, repo *repository.Reposito
 	}
 	texts := describe(exact, cli.Now())
 	if len(texts) > 0 {
-		a.PrintNote("Besides these backups, you can restore (with --at):\n  %s", strings.Join(texts, "\n  "))
+		a.PrintNote("Each backup also contains etcd's recent history. With --at, you can restore:\n  %s",
+			strings.Join(texts, "\n  "))
 	}
 	if len(ranges) > summaryRanges || len(exact) < len(ranges) {
 		a.PrintNote("--ranges shows the earlier revisions, and the gaps")
