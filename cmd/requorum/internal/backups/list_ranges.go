@@ -140,7 +140,7 @@ func noteRanges(ctx context.Context, t *wiring.Target, repo *repository.Reposito
 	}
 	texts := describe(exact, cli.Now())
 	if len(texts) > 0 {
-		a.PrintNote("Each backup also contains etcd's recent history. With --at, you can restore:\n  %s",
+		a.PrintNote("Backups and saved writes contain etcd's history, so --at can restore:\n  %s",
 			strings.Join(texts, "\n  "))
 	}
 	if len(ranges) > summaryRanges || len(exact) < len(ranges) {

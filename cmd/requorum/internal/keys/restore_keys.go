@@ -58,7 +58,7 @@ If a key changes during the run, or its old value is unknown, that key stays as 
   requorum restore-keys /app/db_host --store /mnt/backups
   requorum restore-keys --prefix /app/ --at "2h ago"
 
-  # When you confirm one key by hand, that replaces --overwrite. In a script:
+  # In a script, add --overwrite and --yes instead of answering the question:
   requorum restore-keys prod /app/db_host --at "2h ago" --overwrite --yes`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			flagsNameKeys := len(f.Prefixes)+len(f.keys) > 0 || f.undo != ""
