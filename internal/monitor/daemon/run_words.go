@@ -62,11 +62,11 @@ func sayEnd(kind Kind, r Result, took time.Duration) slog.Attr {
 	}
 }
 
-// An extraReason is why a backup is taken outside the schedule.
+// An extraReason is why a backup is taken outside the schedule. It is a clause that can follow "because".
 type extraReason string
 
 const (
 	onRequest  extraReason = "it was requested"
-	forCapture extraReason = "one extra backup, as the starting point for saving new writes"
+	forCapture extraReason = "saving new writes needs one as its starting point"
 	forMembers extraReason = "the newest backup does not have the present members"
 )

@@ -1,0 +1,16 @@
+package daemon
+
+import "testing"
+
+// The words for an extra backup are joined from two places, and must be one sentence.
+func TestStartOfAnExtraBackupIsASentence(t *testing.T) {
+	for reason, want := range map[extraReason]string{
+		onRequest:  "starting an extra backup, because it was requested",
+		forCapture: "starting an extra backup, because saving new writes needs one as its starting point",
+		forMembers: "starting an extra backup, because the newest backup does not have the present members",
+	} {
+		if got := sayStart(Run{Kind: Snapshot, extra: reason}).Value.String(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
