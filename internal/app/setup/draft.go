@@ -45,9 +45,9 @@ func (c *Cluster) Draft(f config.Flags, host string) Draft {
 // DescribeNames returns the names that a person may not have chosen, and will see in later messages.
 func (d Draft) DescribeNames() string {
 	if len(d.Stores) == 1 {
-		return fmt.Sprintf("this cluster %q, and its backup store %q", d.Cluster, storeName(0))
+		return fmt.Sprintf("cluster name: %q, store name: %q", d.Cluster, storeName(0))
 	}
-	return fmt.Sprintf("this cluster %q", d.Cluster)
+	return fmt.Sprintf("cluster name: %q", d.Cluster)
 }
 
 // Complete reports whether the configuration has all that a restore needs to know about the members.

@@ -140,7 +140,7 @@ func noteRanges(ctx context.Context, t *wiring.Target, repo *repository.Reposito
 	}
 	texts := describe(exact, cli.Now())
 	if len(texts) > 0 {
-		a.PrintNote("Besides these backups, \"requorum restore --at\" can go back to:\n  %s", strings.Join(texts, "\n  "))
+		a.PrintNote("Besides these backups, \"requorum restore --at\" accepts:\n  %s", strings.Join(texts, "\n  "))
 	}
 	if len(ranges) > summaryRanges || len(exact) < len(ranges) {
 		a.PrintNote("--ranges shows the earlier revisions, and the gaps")

@@ -161,7 +161,7 @@ func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) err
 	if err := disk.WriteNew(env.ConfigFile, []byte(d.Text())); err != nil {
 		return err
 	}
-	env.PrintNote("wrote %s, which names %s", env.ConfigFile, d.DescribeNames())
+	env.PrintNote("wrote %s (%s)", env.ConfigFile, d.DescribeNames())
 	return finishInit(ctx, env, d, f)
 }
 

@@ -34,7 +34,7 @@ func initAgain(ctx context.Context, env *wiring.Env, name string, f initFlags) e
 	}
 	if f.cron && cl.Capture > 0 {
 		return cli.Usage("cron cannot save the writes between backups, which only serve does. To use cron all the "+
-			"same, delete the line capture in %s, and repeat this command", env.ConfigFile)
+			"same, remove the setting \"capture\" from %s, and repeat this command", env.ConfigFile)
 	}
 	if len(f.Endpoints) > 0 {
 		given, configured := askFingerprint(ctx, t, f.Endpoints), askFingerprint(ctx, t, nil)

@@ -68,8 +68,8 @@ func warnOfEarlierJob(ctx context.Context, env *wiring.Env, name string) {
 
 	sharesBackups := len(t.Cluster.Signers) > 0 && findFlagBackups(ctx, t).MayBeScheduled
 	if sharesBackups || hasUnnamedJob(ctx, t) {
-		env.PrintNote("warning: earlier backups of this etcd were taken without a configuration. If a cron job " +
-			"or serve still does that, replace it now, because a restore does not use its backups")
+		env.PrintNote("warning: earlier backups of this etcd were taken without a configuration. If a cron job or " +
+			"serve still takes such backups, stop that job, because this setup replaces it")
 	}
 }
 
