@@ -121,6 +121,20 @@ values`).Exits(t, command.ExitOK, "values: later.")
 	}
 }
 
+// A restore into a data dir, and a plan for a script, warn of the same writes.
+func TestRestoreIntoDataDirNamesLaterWritesOfAJob(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, earlierSetUp(t)+`
+etcdctl put changed later; etcdctl del deleted; requorum backup $flags
+kill $etcd; wait $etcd || true; rm -r one
+echo plan: $(requorum restore dcs --plan -o json 2>&1 >/dev/null | grep -c 'has stored later writes')
+requorum restore --data-dir one >shown 2>&1; cat shown; rm -r one
+eval $(grep 'requorum export' shown) --spool-dir s --allow-tmpfs-spool
+eval $(grep 'requorum restore .*--from' shown) >shown 2>&1; cat shown
+up one 2379
+eval $(grep -e --finish shown); values`).Exits(t, command.ExitOK, "plan: 1", "data dir aside", "values: later.")
+}
+
 // The restore has a newer source than the backups by flags.
 func TestRestoreIgnoresOlderBackupsByFlags(t *testing.T) {
 	t.Parallel()

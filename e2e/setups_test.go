@@ -51,14 +51,36 @@ echo dcs | script -qec 'REQUORUM_DETAIL= requorum restore' /dev/null`).
 // Flags cannot sign the record of a restore, but the configuration on the same machine can.
 func TestRestoreByFlagsBesideAConfiguration(t *testing.T) {
 	t.Parallel()
-	inPrivate(t, `
-up one 2379; $init
+	for name, c := range map[string]struct {
+		flags    string
+		finishes string // how often --finish is needed
+	}{
+		"only the store":  {finishes: "1"},
+		"other endpoints": {flags: "--endpoints localhost:2379", finishes: "2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inPrivate(t, `
+up one 2379; ${init/--unencrypted/--encrypt}
 kill $!; wait $! || true; rm -r one
-requorum restore dcs --store b --data-dir $PWD/one --spool-dir s --allow-tmpfs-spool >first 2>&1; cat first
-up one 2379
-eval $(grep -e --finish first | grep -o 'requorum restore .*') >second 2>&1 || true; cat second
-eval $(grep -A 1 'configuration of this machine' second | grep -o 'requorum restore .*')
-requorum backup dcs; requorum check dcs`).Exits(t, command.ExitOK, "configuration of this machine", "0 problems")
+follow() { eval $(grep -o 'requorum restore .*' shown) >next 2>&1; mv next shown; cat shown; }
+requorum restore dcs --store b --data-dir $PWD/one --spool-dir s --allow-tmpfs-spool `+c.flags+` >shown 2>&1 || true
+follow; up one 2379
+for finishes in 1 2; do follow; grep -q 'not recorded' shown || break; done; echo finishes: $finishes
+requorum backup dcs; requorum check dcs`).Exits(t, command.ExitOK, "finishes: "+c.finishes, "0 problems")
+		})
+	}
+}
+
+// A configuration with the same name says nothing about the backups in another store.
+func TestRestoreByFlagsBesideAnotherConfiguration(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+up one 2379; ${init/--unencrypted/--encrypt}
+kill $!; wait $! || true; rm -r one; cp -r b copy
+restore="requorum restore dcs --store copy --data-dir $PWD/one --spool-dir s --allow-tmpfs-spool"
+$restore 2>&1 || $restore --identity-file requorum.key 2>&1`).
+		Exits(t, command.ExitOK, "--identity-file FILE", "requorum.restore --store file://")
 }
 
 // The key of the backups is kept elsewhere, so the configuration does not name it.
@@ -370,7 +392,7 @@ up three 4379; requorum init third --endpoints http://127.0.0.1:4379 --store b -
 diff first requorum.yaml | grep '^<' && exit 9
 grep -c identity_file requorum.yaml; grep 'stores: ' requorum.yaml; requorum verify events; requorum config check`).
 		Exits(t, command.ExitOK, "has this etcd already, as dcs", "code 2", "events: backup b", "third: backup b",
-			"lead to another cluster than dcs", "delete the line capture in requorum.yaml", "`requorum repair events`",
+			"lead to another cluster than dcs", `"capture" from requorum.yaml`, "`requorum repair events`",
 			"2\n    stores: [main]\n    stores: [main]\n    stores: [main, store2]\n", "ok, 3 clusters, 2 stores")
 }
 

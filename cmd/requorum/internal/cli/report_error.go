@@ -197,9 +197,10 @@ func adviceFor(err error) string {
 	return ""
 }
 
-// offersKey reports whether an error has a command with [KeyFlag].
+// offersKey reports whether an error has a command with [KeyFlag], whatever its value.
 func offersKey(err error) bool {
-	hasKey := func(c advice.Choice) bool { return slices.Contains(c.Command.Flags, KeyFlag) }
+	isKey := func(f advice.Flag) bool { return f.Name == KeyFlag.Name }
+	hasKey := func(c advice.Choice) bool { return slices.ContainsFunc(c.Command.Flags, isKey) }
 	return slices.ContainsFunc(advice.Combine(findOffers(err)...), hasKey)
 }
 

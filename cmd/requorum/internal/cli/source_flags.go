@@ -87,8 +87,10 @@ func (a *App) UseFlags(cluster string) {
 // KeyFlag stands for the key of the backups in a suggested command.
 var KeyFlag = advice.Flag{Name: "--identity-file", Value: "FILE"}
 
-// SuggestKey adds [KeyFlag] to the restores that are suggested from now on. It must follow UseFlags.
-func (a *App) SuggestKey() { a.inherited["restore"] = append(a.inherited["restore"], KeyFlag) }
+// SuggestKey adds the flag for the key to the restores that are suggested from now on. It must follow UseFlags.
+func (a *App) SuggestKey(key advice.Flag) {
+	a.inherited["restore"] = append(a.inherited["restore"], key)
+}
 
 // UsesFlags reports whether UseFlags was called.
 func (a *App) UsesFlags() bool { return a.inherited != nil }

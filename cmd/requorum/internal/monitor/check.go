@@ -73,8 +73,8 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 	}
 
 	mayOfferRestore := c.Worst() == problem.Critical && c.LastBackup != nil
-	if mayOfferRestore && !env.JSON() && wiring.LacksKey(ctx, t) {
-		t.SuggestKey()
+	if mayOfferRestore && !env.JSON() {
+		wiring.SuggestMissingKey(ctx, t)
 	}
 	completeAdvice(t, c.Problems)
 	if lacksBackups := c.LastBackup == nil && !c.Unread; lacksBackups {

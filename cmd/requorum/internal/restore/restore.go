@@ -151,19 +151,21 @@ func runRestore(ctx context.Context, env *wiring.Env, name string, f wiring.Rest
 		return err
 	}
 
-	namesState := f.At != "" || f.Before != "" || strings.HasPrefix(f.From, "file:")
-	if !namesState && f.As == "" {
-		wiring.FindLaterUnnamed(ctx, t)
-	}
+	wiring.FindLaterUnnamed(ctx, t, f)
+	again := advice.Run("restore", t.Cluster.Name)
 
 	if f.Plan {
 		plan, err := r.Plan(ctx)
+		if hasSource := plan.TargetRevision > 0; hasSource {
+			defer wiring.WarnOfLaterUnnamed(t, plan.Source.Revision, again)
+		}
 		return showPlan(t, plan, err)
 	}
 
 	report, err := r.Run(t.WaitWhileBusy(ctx))
 	if report.OK {
-		defer wiring.WarnOfLaterUnnamed(t, report.Source.Revision, advice.Each("--replace-healthy", t.Cluster.Name)...)
+		overHealthy := again.With(advice.Each("--replace-healthy", t.Cluster.Name)...)
+		defer wiring.WarnOfLaterUnnamed(t, report.Source.Revision, overHealthy)
 	}
 	if report.OK && f.Members != "" {
 		t.PrintNote("%s is not configured yet: add it to the configuration, with the members of %s and stores: [%s], "+
@@ -183,7 +185,6 @@ func showPlan(t *wiring.Target, plan restore.Plan, err error) error {
 	}
 	if plan.TargetRevision > 0 || plan.Replace != nil { // else planning has ended before it had a source
 		t.PrintPlan(t.Out, plan)
-		wiring.WarnOfLaterUnnamed(t, plan.Source.Revision)
 	}
 	if err == nil && t.Brief != nil && !t.IsRemedy {
 		fmt.Fprintln(t.Prose(t.Out), "Nothing was changed. To do it:", t.Repeat(nil, "plan", "dry-run"))

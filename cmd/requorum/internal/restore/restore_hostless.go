@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/recovery/hostless"
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -115,6 +116,7 @@ func (c hostlessCall) begin(ctx context.Context) error {
 		return err
 	}
 
+	wiring.FindLaterUnnamed(ctx, t, c.flags)
 	c.layout.Without = c.flags.Without
 	result, err := hostless.Begin(t.WaitWhileBusy(ctx), o, hostless.Request{
 		Layout: c.layout, As: c.flags.As, DataDir: c.dataDir, WALDir: c.walDir, FileDir: c.chooseFileDir(t),
@@ -127,13 +129,30 @@ func (c hostlessCall) begin(ctx context.Context) error {
 		err = wiring.AskForKeyFirst(ctx, t, err)
 	}
 
-	switch {
-	case errors.Is(err, errOnlyShown):
-		return showPlan(t, result.Plan, nil)
-	case err != nil:
+	isOnlyShown := errors.Is(err, errOnlyShown)
+	if err != nil && !isOnlyShown {
 		return t.AddOtherClusters(ctx, err)
 	}
+
+	defer wiring.WarnOfLaterUnnamed(t, result.Plan.Source.Revision, c.offerAgain(result))
+	if isOnlyShown {
+		return showPlan(t, result.Plan, nil)
+	}
 	return c.showBegun(t, result)
+}
+
+// offerAgain returns the choice to repeat the first call with a snapshot file, which does not show the version of etcd.
+func (c hostlessCall) offerAgain(result hostless.Result) advice.Choice {
+	again := advice.Repeat(advice.Flag{Name: "--target-version", Value: result.Plan.TargetVersion})
+
+	switch {
+	case result.DataDir == "":
+		return again
+	case c.walDir != "":
+		return again.After("move the new data dir and WAL dir aside")
+	default:
+		return again.After("move the new data dir aside")
+	}
 }
 
 // openSource returns the cluster and the options of the first call. A snapshot file needs no store.

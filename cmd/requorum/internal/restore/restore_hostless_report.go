@@ -96,6 +96,11 @@ func (c hostlessCall) lastCommand(t *wiring.Target, decision string) advice.Comm
 	if deadline := t.Flags.Lookup("agent-deadline"); deadline.Changed {
 		command = command.With(advice.Flag{Name: "--agent-deadline", Value: deadline.Value.String()})
 	}
+
+	// Only the configuration can sign the record. With endpoints of their own, the flags may mean other machines.
+	if len(t.Cluster.Endpoints) == 0 && wiring.CanSignHere(t) {
+		command.Inherits = advice.NoFlags
+	}
 	return command.With(advice.Each("--accept-unverified", c.flags.AcceptUnverified...)...)
 }
 
@@ -193,8 +198,7 @@ func (c hostlessCall) showUnrecorded(t *wiring.Target, why string, r wiring.Reco
 	}
 	c.say("The restore is not recorded, so the next backup raises an alarm: %s.", safetext.Line(why))
 
-	isConfiguredHere := r.IsConfigured && t.IsByFlags() && t.ReadableConfig().Clusters[t.Cluster.Name] != nil
-	if isConfiguredHere {
+	if r.IsConfigured && wiring.ConfiguredHere(t) != nil {
 		c.say("To record it with the configuration of this machine, run:")
 		c.sayCommand(finishWith(c.decision).String())
 		return

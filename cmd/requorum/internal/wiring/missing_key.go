@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/store/seal"
@@ -13,8 +15,8 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// LacksKey reports whether flags name no key, although all backups are known to be encrypted.
-func LacksKey(ctx context.Context, t *Target) bool {
+// lacksKey reports whether flags name no key, although all backups are known to be encrypted.
+func lacksKey(ctx context.Context, t *Target) bool {
 	if !t.UsesFlags() || t.Cluster.IdentityFile != "" {
 		return false
 	}
@@ -32,12 +34,36 @@ func LacksKey(ctx context.Context, t *Target) bool {
 // command that must fail. It returns other errors as they are.
 func AskForKeyFirst(ctx context.Context, t *Target, err error) error {
 	mayNeedKey := errors.As(err, new(agents.Refusal)) || errors.Is(err, seal.ErrCannotDecrypt)
-	if !mayNeedKey || !LacksKey(ctx, t) {
+	if !mayNeedKey || !lacksKey(ctx, t) {
 		return err
+	}
+
+	flag, isKnown := findKeyFlag(t)
+	withKey := advice.Repeat(flag)
+	if !isKnown {
+		withKey = withKey.After("find the FILE with the key, such as requorum.key from init")
 	}
 
 	return &advice.Error{
 		Err:   fmt.Errorf("%w: the backups are encrypted, and no key was given", seal.ErrCannotDecrypt),
-		Offer: advice.Of(advice.Repeat(cli.KeyFlag).After("find the FILE with the key, such as requorum.key from init")),
+		Offer: advice.Of(withKey),
 	}
+}
+
+// SuggestMissingKey adds the key to the restores that are suggested from now on, if the flags lack it.
+func SuggestMissingKey(ctx context.Context, t *Target) {
+	if lacksKey(ctx, t) {
+		flag, _ := findKeyFlag(t)
+		t.SuggestKey(flag)
+	}
+}
+
+// findKeyFlag returns the flag for the key of the backups. Its value is a placeholder, unless the configuration of this
+// machine names a file that this user can read.
+func findKeyFlag(t *Target) (flag advice.Flag, isKnown bool) {
+	configured := ConfiguredHere(t)
+	if configured == nil || unix.Access(string(configured.IdentityFile), unix.R_OK) != nil {
+		return cli.KeyFlag, false
+	}
+	return advice.Flag{Name: cli.KeyFlag.Name, Value: string(configured.IdentityFile)}, true
 }

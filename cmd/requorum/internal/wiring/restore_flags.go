@@ -135,9 +135,7 @@ func (t *Target) refuseWithoutMembers() error {
 func RefuseWithoutHosts(t *Target) error {
 	restore := advice.Run("restore", t.Cluster.Name)
 	if t.IsByFlags() {
-		if LacksKey(t.Context(), t) {
-			t.SuggestKey()
-		}
+		SuggestMissingKey(t.Context(), t)
 		return &advice.Error{
 			Err:   cli.Usage("--data-dir is missing: without a configuration, restore only writes a data dir"),
 			Offer: advice.Of(decide.OfferDataDir(restore)),

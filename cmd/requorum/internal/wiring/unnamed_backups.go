@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
@@ -64,26 +65,37 @@ func HasUnnamedJob(ctx context.Context, t *Target) bool {
 	return ok && unnamed.time.After(own.backup.Time)
 }
 
-// FindLaterUnnamed prepares [WarnOfLaterUnnamed]. It must precede a restore, which begins a new history.
-func FindLaterUnnamed(ctx context.Context, t *Target) {
+// FindLaterUnnamed prepares [WarnOfLaterUnnamed], if the flags ask for the newest state of the cluster. It must precede
+// a restore, which begins a new history.
+func FindLaterUnnamed(ctx context.Context, t *Target, f RestoreFlags) {
+	namesState := f.At != "" || f.Before != "" || strings.HasPrefix(f.From, "file:")
+	if namesState || f.As != "" {
+		return
+	}
+
 	if unnamed, own, ok := findNewestOfBoth(ctx, t); ok && unnamed.revision > own.revision {
 		t.laterUnnamed = &unnamed
 	}
 }
 
-// WarnOfLaterUnnamed warns if the cluster default has writes of this etcd after the revision that is restored. flags
-// are what a restore of that state needs besides its source.
-func WarnOfLaterUnnamed(t *Target, restored int64, flags ...advice.Flag) {
+// WarnOfLaterUnnamed warns if the cluster default has writes of this etcd after the revision that is restored. again
+// is the restore of that state, without its source.
+func WarnOfLaterUnnamed(t *Target, restored int64, again advice.Choice) {
 	later := t.laterUnnamed
 	if later == nil || later.revision <= restored {
 		return
 	}
 
+	instead := "To restore the later state instead"
+	if again.First != "" {
+		instead += ", " + again.First + ", and run"
+	}
+
 	file := fmt.Sprintf("revision-%d.db", later.revision) // a file of an earlier outage must not be restored
-	useFile := advice.Run("restore", t.Cluster.Name).With(advice.Each("--from", "file:"+file)...).With(flags...)
+	useFile := again.With(advice.From("file:" + file))
 	t.PrintNote("warning: a job without this configuration has stored later writes of this etcd, as cluster %q. They "+
-		"reach revision %d, and this restore only %d. To restore the later state instead:\n  %s\n  %s",
-		config.DefaultCluster, later.revision, restored, later.export(t, file), t.Spell(useFile.Command))
+		"reach revision %d, and this restore only %d. %s:\n  %s\n  %s",
+		config.DefaultCluster, later.revision, restored, instead, later.export(t, file), t.Spell(useFile.Command))
 }
 
 // export returns the command that writes the state to a file. It names the state, because the job may store more.
