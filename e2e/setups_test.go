@@ -392,8 +392,20 @@ up three 4379; requorum init third --endpoints http://127.0.0.1:4379 --store b -
 diff first requorum.yaml | grep '^<' && exit 9
 grep -c identity_file requorum.yaml; grep 'stores: ' requorum.yaml; requorum verify events; requorum config check`).
 		Exits(t, command.ExitOK, "has this etcd already, as dcs", "code 2", "events: backup b", "third: backup b",
-			"lead to another cluster than dcs", `"capture" from requorum.yaml`, "`requorum repair events`",
+			"lead to another cluster than dcs", `"capture: 0s" in requorum.yaml`, "`requorum repair events`",
 			"2\n    stores: [main]\n    stores: [main]\n    stores: [main, store2]\n", "ok, 3 clusters, 2 stores")
+}
+
+// After a plain init, --cron asks before it gives up the writes between backups.
+func TestInitSwitchesToCron(t *testing.T) {
+	t.Parallel()
+	need.Programs(t, "script")
+	inPrivate(t, `
+up one 2379; $init; cp requorum.yaml first
+answer() { echo $1 | script -qec 'requorum init --cron --share-secrets' /dev/null; }
+answer no || echo "declined: $?"; cmp first requorum.yaml
+answer yes; grep capture: requorum.yaml; requorum check dcs`).
+		Exits(t, command.ExitOK, "declined: 2", "backup dcs --refuse-held", "capture: 0s", "0 problems")
 }
 
 // If etcd advertises a URL of another network, init writes the one that works.

@@ -139,7 +139,7 @@ func (d Draft) clusterText(stores []string) string {
 		if len(d.Recipients) == 0 || d.IdentityFile != "" { // a drill decrypts a backup
 			line("      drill: \"@weekly\" # rehearses a restore on this machine")
 		}
-		line("    capture: 5s # between backups, serve saves new writes every 5 seconds")
+		line("    capture: 5s # how often serve saves new writes; 0s is never")
 	}
 	if !d.isForRepair {
 		line("    retention: {within: 1d, hourly: 48, daily: 14, weekly: 8}")

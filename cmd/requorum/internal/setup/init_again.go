@@ -32,10 +32,6 @@ func initAgain(ctx context.Context, env *wiring.Env, name string, f initFlags) e
 		return cli.Usage("%s exists and is not overwritten, and %s asks for something else: edit the file, or leave the "+
 			"flag out", env.ConfigFile, flag)
 	}
-	if f.cron && cl.Capture > 0 {
-		return cli.Usage("cron cannot save the writes between backups, which only serve does. To use cron all the "+
-			"same, remove the setting \"capture\" from %s, and repeat this command", env.ConfigFile)
-	}
 	if len(f.Endpoints) > 0 {
 		given, configured := askFingerprint(ctx, t, f.Endpoints), askFingerprint(ctx, t, nil)
 		if given != "" && configured != "" && given != configured {
@@ -43,6 +39,12 @@ func initAgain(ctx context.Context, env *wiring.Env, name string, f initFlags) e
 				cl.Name)
 		}
 	}
+	if f.cron && cl.Capture > 0 {
+		if err := switchToCron(ctx, t); err != nil {
+			return err
+		}
+	}
+
 	env.PrintNote("continuing with %s", env.ConfigFile)
 	result := initialized{File: env.ConfigFile, Cluster: cl.Name, Restore: t.Restorable(),
 		Distribution: cl.Distribution}
