@@ -67,6 +67,6 @@ type extraReason string
 
 const (
 	onRequest  extraReason = "it was requested"
-	forCapture extraReason = "saving new writes needs one as its starting point"
+	forCapture extraReason = "serve takes one of its own before it saves new writes"
 	forMembers extraReason = "the newest backup does not have the present members"
 )

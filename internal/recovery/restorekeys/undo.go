@@ -51,7 +51,7 @@ func save(ctx context.Context, f *state.Finder, client *cluster.Client, to safet
 	for _, warning := range result.Warnings {
 		f.Say("warning: %s", warning)
 	}
-	f.Say("saved the safety copy %s, so that you can undo this", result.ID)
+	f.Say("saved the present state of %s as safety copy %s", keys, result.ID)
 	return result.ID, nil
 }
 

@@ -140,7 +140,7 @@ func noteRanges(ctx context.Context, t *wiring.Target, repo *repository.Reposito
 	}
 	texts := describe(exact, cli.Now())
 	if len(texts) > 0 {
-		a.PrintNote("Besides these backups, \"requorum restore --at\" accepts:\n  %s", strings.Join(texts, "\n  "))
+		a.PrintNote("With \"requorum restore --at\", you can also restore to:\n  %s", strings.Join(texts, "\n  "))
 	}
 	if len(ranges) > summaryRanges || len(exact) < len(ranges) {
 		a.PrintNote("--ranges shows the earlier revisions, and the gaps")

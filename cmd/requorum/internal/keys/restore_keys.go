@@ -278,13 +278,22 @@ func (r *keysRun) carryOut(ctx context.Context, plan keysPlan, d writeDecision) 
 	return printOutcome(t, r.flags, request.MainPoint(), plan.steps, done, err)
 }
 
+// spellUndo returns the command that puts the keys of a safety copy back. A script may run it in another directory, so
+// only a person at a screen gets it without the path of the configuration.
+func spellUndo(t *wiring.Target, f RestoreKeysFlags, saved string) string {
+	undo := advice.Run("restore-keys", t.Cluster.Name).With(advice.Each("--undo", saved)...).With(f.again...).Command
+	if t.JSON() || !t.IsBriefScreen() {
+		undo.Program = t.Command()
+	}
+	return t.Spell(undo)
+}
+
 // printOutcome ends the output with the command that undoes the writes, also after the error err, which it returns.
 func printOutcome(t *wiring.Target, f RestoreKeysFlags, point state.Point, steps []restorekeys.Step,
 	done restorekeys.Outcome, err error) error {
 	head := wiring.PointJSON(point)
 	if done.Saved != "" {
-		undo := t.Spell(advice.Command{Program: t.Command(), Verb: "restore-keys", Args: []string{t.Cluster.Name},
-			Flags: append(advice.Each("--undo", done.Saved), f.again...)})
+		undo := spellUndo(t, f, done.Saved)
 		head["saved"], head["undo"] = done.Saved, undo
 		if err != nil && !errors.Is(err, cli.ErrReported) {
 			err = fmt.Errorf("%w\nto undo what was written:\n%s", err, undo)

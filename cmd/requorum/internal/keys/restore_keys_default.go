@@ -44,7 +44,7 @@ func describeOrigin(t *wiring.Target, p state.Point) string {
 	case p.Note != "" || t.IsDetailed():
 		return p.String()
 	case p.Kind == state.KindCluster:
-		return "the running etcd still has that revision"
+		return "read from etcd's own history, so no backup is needed"
 	default:
 		return fmt.Sprintf("its value at revision %d, from the backups", p.Revision)
 	}

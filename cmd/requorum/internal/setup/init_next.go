@@ -95,8 +95,12 @@ func (e ending) print(a *cli.App) {
 	for _, step := range steps {
 		a.PrintNote("  %-*s  # %s", width, step.command, step.purpose)
 	}
-	if e.flags.cron && !e.isUnfinished {
+	switch {
+	case e.isUnfinished:
+	case e.flags.cron:
 		fmt.Fprintln(a.Out, setup.Crontab(a.ConfigFile, e.Cluster)) // no prose, whose long lines are broken
+	case !e.Service:
+		a.PrintNote("`requorum help serve` shows how to start it at boot.")
 	}
 
 	if restore := e.describeRestore(a); restore != "" {

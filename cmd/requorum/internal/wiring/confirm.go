@@ -30,8 +30,7 @@ func AskNameOrShow(ctx context.Context, t *Target, what string, show func() erro
 	for range tries {
 		question := fmt.Sprintf("Type the cluster's name, %q, to continue: ", t.Cluster.Name)
 		if show != nil {
-			question = fmt.Sprintf("Type %q to see %s, or the cluster's name, %q, to continue: ", showWord, what,
-				t.Cluster.Name)
+			question = fmt.Sprintf("To see %s first, type %q.\n%s", what, showWord, question)
 		}
 
 		answer, err := t.Ask(ctx, question)
