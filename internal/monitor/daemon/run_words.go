@@ -24,6 +24,8 @@ func (k Kind) isHousekeeping() bool { return k == Expire || k == Copy }
 
 func sayStart(run Run) slog.Attr {
 	switch kind := run.Kind; {
+	case run.extra == forCapture:
+		return onscreen.Say("taking a backup, as the starting point for saving new writes")
 	case run.extra != "":
 		return onscreen.Say("starting an extra backup, because %s", run.extra)
 	case kind.isHousekeeping():
@@ -67,6 +69,6 @@ type extraReason string
 
 const (
 	onRequest  extraReason = "it was requested"
-	forCapture extraReason = "serve takes one of its own before it saves new writes"
+	forCapture extraReason = "saving new writes needs a starting point"
 	forMembers extraReason = "the newest backup does not have the present members"
 )

@@ -6,7 +6,7 @@ import "testing"
 func TestStartOfAnExtraBackupIsASentence(t *testing.T) {
 	for reason, want := range map[extraReason]string{
 		onRequest:  "starting an extra backup, because it was requested",
-		forCapture: "starting an extra backup, because serve takes one of its own before it saves new writes",
+		forCapture: "taking a backup, as the starting point for saving new writes",
 		forMembers: "starting an extra backup, because the newest backup does not have the present members",
 	} {
 		if got := sayStart(Run{Kind: Snapshot, extra: reason}).Value.String(); got != want {

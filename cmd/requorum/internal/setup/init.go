@@ -77,7 +77,8 @@ it with another CLUSTER name. Both clusters then share the stores and key files,
 		"do not ask before giving the store's credentials and etcd's TLS files to the service or to cron")
 	flags.BoolVar(&f.dailyCheck, "daily-check", false,
 		"do not ask before enabling the daily check, which runs as root")
-	flags.BoolVar(&f.cron, "cron", false, "print lines for your crontab, to use cron instead of serve")
+	flags.BoolVar(&f.cron, "cron", false,
+		"print lines for your crontab; unlike serve, cron saves no writes between backups")
 	flags.StringVar(&f.sshUser, "ssh-user", "", "`USER` to log in as on the other members (default yours, then root)")
 	wiring.AddDataDir(flags, &f.dataDir)
 	f.addStatefulSet(cmd)
