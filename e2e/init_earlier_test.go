@@ -121,18 +121,36 @@ values`).Exits(t, command.ExitOK, "values: later.")
 	}
 }
 
-// A restore into a data dir, and a plan for a script, warn of the same writes.
-func TestRestoreIntoDataDirNamesLaterWritesOfAJob(t *testing.T) {
+// A restore into a data dir asks nothing, so it refuses. Both of its offers work. A script's plan warns.
+func TestRestoreIntoDataDirRefusesToLoseLaterWrites(t *testing.T) {
 	t.Parallel()
-	inPrivate(t, earlierSetUp(t)+`
+	for name, c := range map[string]struct{ offer, values string }{
+		"the later state": {`-e '^ *requorum export' -e --from`, "values: later."},
+		"its own state":   {`-e '-q --at'`, "values: before before."},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inPrivate(t, earlierSetUp(t)+`
 etcdctl put changed later; etcdctl del deleted; requorum backup $flags
 kill $etcd; wait $etcd || true; rm -r one
-echo plan: $(requorum restore dcs --plan -o json 2>&1 >/dev/null | grep -c 'has stored later writes')
-requorum restore --data-dir one >shown 2>&1; cat shown; rm -r one
-eval $(grep 'requorum export' shown) --spool-dir s --allow-tmpfs-spool
-eval $(grep 'requorum restore .*--from' shown) >shown 2>&1; cat shown
+echo plan: $(requorum restore dcs --plan -q -o json 2>&1 >/dev/null | grep -c 'has stored later writes')
+requorum restore --data-dir one -q >refused 2>&1 || echo refused: $?; cat refused; test ! -e one
+grep `+c.offer+` refused | sed '/export/s/$/ --spool-dir s --allow-tmpfs-spool/' | bash -e >shown
 up one 2379
-eval $(grep -e --finish shown); values`).Exits(t, command.ExitOK, "plan: 1", "data dir aside", "values: later.")
+eval $(grep -e --finish shown); values`).Exits(t, command.ExitOK, "plan: 1", "refused: 14", c.values)
+		})
+	}
+}
+
+// An etcd that was emptied has the same ID and a lower revision. Its earlier backups have no later writes.
+func TestRestoreIgnoresBackupsByFlagsOfAnEarlierHistory(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, storeFlags+`
+PATH=$PATH:`+filepath.Dir(etcdtest.Binary(t, "etcdctl", etcdtest.Latest))+`
+lose() { kill $!; wait $! || true; rm -r one; }
+up one 2379; etcdctl put old 1; etcdctl put old 2; requorum backup $flags; lose
+sleep 1; up one 2379; etcdctl put new 1; $init; lose
+requorum restore --data-dir one`).Exits(t, command.ExitOK, "Restored 1 key")
 }
 
 // The restore has a newer source than the backups by flags.

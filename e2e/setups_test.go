@@ -48,41 +48,6 @@ echo dcs | script -qec 'REQUORUM_DETAIL= requorum restore' /dev/null`).
 		Exits(t, command.ExitOK, "with --yes: exit code 2", "is restored")
 }
 
-// Flags cannot sign the record of a restore, but the configuration on the same machine can.
-func TestRestoreByFlagsBesideAConfiguration(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		flags    string
-		finishes string // how often --finish is needed
-	}{
-		"only the store":  {finishes: "1"},
-		"other endpoints": {flags: "--endpoints localhost:2379", finishes: "2"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			inPrivate(t, `
-up one 2379; ${init/--unencrypted/--encrypt}
-kill $!; wait $! || true; rm -r one
-follow() { eval $(grep -o 'requorum restore .*' shown) >next 2>&1; mv next shown; cat shown; }
-requorum restore dcs --store b --data-dir $PWD/one --spool-dir s --allow-tmpfs-spool `+c.flags+` >shown 2>&1 || true
-follow; up one 2379
-for finishes in 1 2; do follow; grep -q 'not recorded' shown || break; done; echo finishes: $finishes
-requorum backup dcs; requorum check dcs`).Exits(t, command.ExitOK, "finishes: "+c.finishes, "0 problems")
-		})
-	}
-}
-
-// A configuration with the same name says nothing about the backups in another store.
-func TestRestoreByFlagsBesideAnotherConfiguration(t *testing.T) {
-	t.Parallel()
-	inPrivate(t, `
-up one 2379; ${init/--unencrypted/--encrypt}
-kill $!; wait $! || true; rm -r one; cp -r b copy
-restore="requorum restore dcs --store copy --data-dir $PWD/one --spool-dir s --allow-tmpfs-spool"
-$restore 2>&1 || $restore --identity-file requorum.key 2>&1`).
-		Exits(t, command.ExitOK, "--identity-file FILE", "requorum.restore --store file://")
-}
-
 // The key of the backups is kept elsewhere, so the configuration does not name it.
 func TestRepairHandsOnTheKey(t *testing.T) {
 	t.Parallel()

@@ -152,20 +152,18 @@ func runRestore(ctx context.Context, env *wiring.Env, name string, f wiring.Rest
 	}
 
 	wiring.FindLaterUnnamed(ctx, t, f)
-	again := advice.Run("restore", t.Cluster.Name)
 
 	if f.Plan {
 		plan, err := r.Plan(ctx)
 		if hasSource := plan.TargetRevision > 0; hasSource {
-			defer wiring.WarnOfLaterUnnamed(t, plan.Source.Revision, again)
+			defer wiring.WarnOfLaterUnnamed(t, plan.Source.Revision)
 		}
 		return showPlan(t, plan, err)
 	}
 
 	report, err := r.Run(t.WaitWhileBusy(ctx))
 	if report.OK {
-		overHealthy := again.With(advice.Each("--replace-healthy", t.Cluster.Name)...)
-		defer wiring.WarnOfLaterUnnamed(t, report.Source.Revision, overHealthy)
+		defer wiring.WarnOfLaterUnnamed(t, report.Source.Revision, advice.Each("--replace-healthy", t.Cluster.Name)...)
 	}
 	if report.OK && f.Members != "" {
 		t.PrintNote("%s is not configured yet: add it to the configuration, with the members of %s and stores: [%s], "+

@@ -17,7 +17,6 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/recovery/hostless"
 	"github.com/requorum/requorum/internal/sys/disk"
-	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -129,30 +128,13 @@ func (c hostlessCall) begin(ctx context.Context) error {
 		err = wiring.AskForKeyFirst(ctx, t, err)
 	}
 
-	isOnlyShown := errors.Is(err, errOnlyShown)
-	if err != nil && !isOnlyShown {
+	switch {
+	case errors.Is(err, errOnlyShown):
+		return showPlan(t, result.Plan, nil)
+	case err != nil:
 		return t.AddOtherClusters(ctx, err)
 	}
-
-	defer wiring.WarnOfLaterUnnamed(t, result.Plan.Source.Revision, c.offerAgain(result))
-	if isOnlyShown {
-		return showPlan(t, result.Plan, nil)
-	}
 	return c.showBegun(t, result)
-}
-
-// offerAgain returns the choice to repeat the first call with a snapshot file, which does not show the version of etcd.
-func (c hostlessCall) offerAgain(result hostless.Result) advice.Choice {
-	again := advice.Repeat(advice.Flag{Name: "--target-version", Value: result.Plan.TargetVersion})
-
-	switch {
-	case result.DataDir == "":
-		return again
-	case c.walDir != "":
-		return again.After("move the new data dir and WAL dir aside")
-	default:
-		return again.After("move the new data dir aside")
-	}
 }
 
 // openSource returns the cluster and the options of the first call. A snapshot file needs no store.
@@ -181,6 +163,7 @@ func (c *hostlessCall) openSource(ctx context.Context) (t *wiring.Target, o host
 		return nil, o, err
 	}
 
+	wiring.UseConfiguredQueue(ctx, t)
 	t.Narrate()
 	o, err = wiring.HostlessOptions(ctx, t, c.flags)
 	return t, o, err
@@ -198,6 +181,9 @@ func (c hostlessCall) chooseFileDir(t *wiring.Target) string {
 
 // confirm shows the plan, and asks what the flags have not answered.
 func (c hostlessCall) confirm(ctx context.Context, t *wiring.Target, plan restore.Plan, q hostless.Questions) error {
+	if err := wiring.RefuseLaterUnnamed(t, plan); err != nil {
+		return err
+	}
 	if c.flags.Plan {
 		return errOnlyShown
 	}

@@ -8,10 +8,12 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/recovery/hostless"
 	"github.com/requorum/requorum/internal/recovery/summary"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -97,9 +99,13 @@ func (c hostlessCall) lastCommand(t *wiring.Target, decision string) advice.Comm
 		command = command.With(advice.Flag{Name: "--agent-deadline", Value: deadline.Value.String()})
 	}
 
-	// Only the configuration can sign the record. With endpoints of their own, the flags may mean other machines.
-	if len(t.Cluster.Endpoints) == 0 && wiring.CanSignHere(t) {
-		command.Inherits = advice.NoFlags
+	// A person starts etcd in between, often in another directory, so the command names the configuration.
+	signer := wiring.SignerHere(t)
+	switch mayMeanOtherMachines := len(t.Cluster.Endpoints) > 0; {
+	case !t.IsByFlags():
+		command.Program = t.Command()
+	case signer != nil && !mayMeanOtherMachines:
+		command.Program, command.Inherits = signer.Command(), advice.NoFlags
 	}
 	return command.With(advice.Each("--accept-unverified", c.flags.AcceptUnverified...)...)
 }
@@ -198,8 +204,12 @@ func (c hostlessCall) showUnrecorded(t *wiring.Target, why string, r wiring.Reco
 	}
 	c.say("The restore is not recorded, so the next backup raises an alarm: %s.", safetext.Line(why))
 
-	if r.IsConfigured && wiring.ConfiguredHere(t) != nil {
+	if signer := wiring.SignerHere(t); r.IsConfigured && signer != nil {
 		c.say("To record it with the configuration of this machine, run:")
+		if hasOtherEndpoints(t.Cluster, signer.Cluster) {
+			endpoints := advice.Each("--endpoints", strings.Join(setting.Texts(t.Cluster.Endpoints), ","))
+			c.sayCommand(advice.Run("config update", t.Cluster.Name).With(endpoints...).String())
+		}
 		c.sayCommand(finishWith(c.decision).String())
 		return
 	}
@@ -208,12 +218,19 @@ func (c hostlessCall) showUnrecorded(t *wiring.Target, why string, r wiring.Reco
 	if !r.IsConfigured {
 		command = t.WithSource(command)
 	}
-	c.say("Copy %s to the machine that takes the backups, and run there:", c.decision)
+	c.say("Copy %s to the machine that takes the backups, and run there, as the user who takes them:", c.decision)
 	c.sayCommand(command.String())
 
-	if r.IsConfigured && t.IsByFlags() {
+	hasConfiguration := t.ReadableConfig().Clusters[t.Cluster.Name] != nil // which config recover does not overwrite
+	if r.IsConfigured && t.IsByFlags() && !hasConfiguration {
 		c.say("If that machine is lost, this one can take its place:")
 		c.sayCommand(t.WithSource(advice.Run("config recover", t.Cluster.Name).Command).String())
 		c.sayCommand(finishWith(c.decision).String())
 	}
+}
+
+// hasOtherEndpoints reports whether flags name endpoints, and the configuration has none of them.
+func hasOtherEndpoints(byFlags, configured *config.Cluster) bool {
+	isConfigured := func(endpoint config.URL) bool { return slices.Contains(configured.Endpoints, endpoint) }
+	return len(byFlags.Endpoints) > 0 && !slices.ContainsFunc(byFlags.Endpoints, isConfigured)
 }

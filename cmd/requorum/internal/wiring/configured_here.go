@@ -1,14 +1,16 @@
 package wiring
 
 import (
+	"context"
 	"slices"
-
-	"github.com/requorum/requorum/internal/app/config"
 )
 
+// This file is about a call by flags on a machine whose configuration has the same backups. The call takes no setting
+// from it, but its keys and its queue belong to these backups.
+
 // ConfiguredHere returns the cluster in the configuration of this machine whose backups the flags of t name. It returns
-// nil if there is no such cluster, or if t has no flags. The call does not use that cluster, but its advice can.
-func ConfiguredHere(t *Target) *config.Cluster {
+// nil if there is no such cluster, or if t has no flags.
+func ConfiguredHere(t *Target) *Target {
 	if !t.IsByFlags() {
 		return nil
 	}
@@ -23,14 +25,26 @@ func ConfiguredHere(t *Target) *config.Cluster {
 		store := cfg.Stores[name]
 		isSame := func(given string) bool { return t.Config.Stores[given].Same(store) }
 		if store != nil && slices.ContainsFunc(t.Cluster.Stores, isSame) {
-			return configured
+			return &Target{Env: t.Env, Config: cfg, Cluster: configured}
 		}
 	}
 	return nil
 }
 
-// CanSignHere reports whether this user can sign for [ConfiguredHere]. Flags cannot sign.
-func CanSignHere(t *Target) bool {
+// SignerHere is like [ConfiguredHere], but also returns nil unless this user can sign with that configuration. Flags
+// cannot sign.
+func SignerHere(t *Target) *Target {
 	configured := ConfiguredHere(t)
-	return configured != nil && len(configured.Signers) > 0 && !configured.CannotSign()
+	if configured == nil || len(configured.Cluster.Signers) == 0 || configured.Cluster.CannotSign() {
+		return nil
+	}
+	return configured
+}
+
+// UseConfiguredQueue makes t read the changes that the service of this machine could not store yet.
+func UseConfiguredQueue(ctx context.Context, t *Target) {
+	configured := ConfiguredHere(t)
+	if configured != nil && QueueOf(configured).HasChanges(ctx) {
+		t.configuredQueue = QueueOf(configured)
+	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/recovery/summary"
-	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -45,6 +44,7 @@ func AskNameOrShow(ctx context.Context, t *Target, what string, show func() erro
 			if err := show(); err != nil {
 				return false, err
 			}
+			show = nil // it has no more to show
 		default:
 			t.PrintNote("%q is not the name of the cluster.", answer)
 		}
@@ -68,7 +68,7 @@ func (t *Target) askable(plan restore.Plan) error {
 // confirm shows the plan and asks whether to execute it.
 func (t *Target) confirm(ctx context.Context, plan restore.Plan) (yes bool, err error) {
 	t.PrintPlan(t.Err, plan)
-	WarnOfLaterUnnamed(t, plan.Source.Revision, advice.Run("restore", t.Cluster.Name))
+	WarnOfLaterUnnamed(t, plan.Source.Revision)
 	if err := t.askable(plan); err != nil { // going back to the old dirs needs no planning, and so was not asked before
 		return false, err
 	}

@@ -62,8 +62,8 @@ func SuggestMissingKey(ctx context.Context, t *Target) {
 // machine names a file that this user can read.
 func findKeyFlag(t *Target) (flag advice.Flag, isKnown bool) {
 	configured := ConfiguredHere(t)
-	if configured == nil || unix.Access(string(configured.IdentityFile), unix.R_OK) != nil {
+	if configured == nil || unix.Access(string(configured.Cluster.IdentityFile), unix.R_OK) != nil {
 		return cli.KeyFlag, false
 	}
-	return advice.Flag{Name: cli.KeyFlag.Name, Value: string(configured.IdentityFile)}, true
+	return advice.Flag{Name: cli.KeyFlag.Name, Value: string(configured.Cluster.IdentityFile)}, true
 }

@@ -1,6 +1,7 @@
 package wiring
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,8 @@ type Target struct {
 	Progress     restore.Progress   // of restores, if it is not the reporter
 	Brief        *summary.Writer    // see Narrate; nil for other commands, and with -v
 
-	laterUnnamed *storedState // see FindLaterUnnamed
+	laterUnnamed    *storedState  // see FindLaterUnnamed
+	configuredQueue changes.Queue // see UseConfiguredQueue
 }
 
 // WithLog returns the same target with another log.
@@ -139,7 +141,9 @@ func (t *Target) RepositoryOptions(ctx context.Context) (repository.Options, err
 }
 
 // QueueOf returns the queue that a capture of the cluster has on this machine. It need not exist.
-func QueueOf(t *Target) changes.Queue { return changes.QueueIn(t.Spool().Dir, t.Cluster.QueueName()) }
+func QueueOf(t *Target) changes.Queue {
+	return cmp.Or(t.configuredQueue, changes.QueueIn(t.Spool().Dir, t.Cluster.QueueName()))
+}
 
 // Identities reads the secret keys. Only commands that decrypt backups need permission to read them.
 func (t *Target) Identities() (ids []age.Identity, err error) {

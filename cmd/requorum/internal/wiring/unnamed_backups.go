@@ -5,14 +5,17 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -65,48 +68,71 @@ func HasUnnamedJob(ctx context.Context, t *Target) bool {
 	return ok && unnamed.time.After(own.backup.Time)
 }
 
-// FindLaterUnnamed prepares [WarnOfLaterUnnamed], if the flags ask for the newest state of the cluster. It must precede
-// a restore, which begins a new history.
+// FindLaterUnnamed prepares the warning and the refusal below, if the flags ask for the newest state of the cluster. It
+// must precede a restore, which begins a new history.
 func FindLaterUnnamed(ctx context.Context, t *Target, f RestoreFlags) {
 	namesState := f.At != "" || f.Before != "" || strings.HasPrefix(f.From, "file:")
 	if namesState || f.As != "" {
 		return
 	}
 
-	if unnamed, own, ok := findNewestOfBoth(ctx, t); ok && unnamed.revision > own.revision {
+	// An etcd that was emptied can have had a higher revision before.
+	unnamed, own, ok := findNewestOfBoth(ctx, t)
+	if ok && unnamed.revision > own.revision && !unnamed.time.Before(own.backup.Time) {
 		t.laterUnnamed = &unnamed
 	}
 }
 
-// WarnOfLaterUnnamed warns if the cluster default has writes of this etcd after the revision that is restored. again
-// is the restore of that state, without its source.
-func WarnOfLaterUnnamed(t *Target, restored int64, again advice.Choice) {
+// WarnOfLaterUnnamed warns, also with --quiet, if the cluster default has writes of this etcd after the revision that
+// is restored. flags are what a restore of that state needs besides its source.
+func WarnOfLaterUnnamed(t *Target, restored int64, flags ...advice.Flag) {
 	later := t.laterUnnamed
 	if later == nil || later.revision <= restored {
 		return
 	}
 
-	instead := "To restore the later state instead"
-	if again.First != "" {
-		instead += ", " + again.First + ", and run"
-	}
-
-	file := fmt.Sprintf("revision-%d.db", later.revision) // a file of an earlier outage must not be restored
-	useFile := again.With(advice.From("file:" + file))
-	t.PrintNote("warning: a job without this configuration has stored later writes of this etcd, as cluster %q. They "+
-		"reach revision %d, and this restore only %d. %s:\n  %s\n  %s",
-		config.DefaultCluster, later.revision, restored, instead, later.export(t, file), t.Spell(useFile.Command))
+	useFile := advice.Run("restore", t.Cluster.Name).With(advice.From("file:" + later.file())).With(flags...)
+	fmt.Fprintf(t.Prose(t.Err), "warning: %s. To restore the later state instead, run these commands. Then delete "+
+		"the file, which is not encrypted.\n  %s\n  %s\n", later.describe(restored), later.export(t),
+		t.Spell(useFile.Command))
 }
 
+// RefuseLaterUnnamed is [WarnOfLaterUnnamed] for a restore into a data dir, which asks nothing and has no rollback.
+func RefuseLaterUnnamed(t *Target, plan restore.Plan) error {
+	later, restored := t.laterUnnamed, plan.Source.Revision
+	if later == nil || later.revision <= restored {
+		return nil
+	}
+
+	// A snapshot file does not show the version of etcd.
+	useFile := advice.Repeat(advice.From("file:" + later.file())).
+		With(advice.Each("--target-version", plan.TargetVersion)...)
+	useLater := advice.Paste(later.export(t).String()).
+		Keeping(fmt.Sprint("the writes up to revision ", later.revision)).
+		Noting("writes a file that is not encrypted; delete it after the restore")
+	useLater.Then = &useFile
+
+	useOwn := advice.Repeat(advice.At(strconv.FormatInt(restored, 10))).Losing(advice.WritesAfter(restored))
+	return agents.Refusal{What: later.describe(restored), Risk: "these writes are lost"}.Offering(useLater, useOwn)
+}
+
+func (s storedState) describe(restored int64) string {
+	return fmt.Sprintf("a job without this configuration has stored later writes of this etcd, as cluster %q. They "+
+		"reach revision %d, and this restore only %d", config.DefaultCluster, s.revision, restored)
+}
+
+// file returns the name for the exported state. It has the revision, so that no file of an earlier outage is restored.
+func (s storedState) file() string { return fmt.Sprintf("revision-%d.db", s.revision) }
+
 // export returns the command that writes the state to a file. It names the state, because the job may store more.
-func (s storedState) export(t *Target, file string) advice.Choice {
+func (s storedState) export(t *Target) advice.Choice {
 	at := s.backup.ID
 	if s.revision > s.backup.Revision {
 		// A revision would be searched for in the history that the restore begins. The time is rounded down.
 		at = s.time.Add(time.Second).UTC().Format(time.RFC3339)
 	}
 
-	command := advice.Run("export", config.DefaultCluster).With(advice.At(at)).With(advice.Each("-f", file)...)
+	command := advice.Run("export", config.DefaultCluster).With(advice.At(at)).With(advice.Each("-f", s.file())...)
 	for _, name := range t.Cluster.Stores {
 		command = command.With(advice.Each("--store", t.Config.Stores[name].URL())...)
 	}

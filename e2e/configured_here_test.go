@@ -1,0 +1,63 @@
+package e2e
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// The tests of this file are about a restore by flags on a machine that has a configuration.
+
+// Flags cannot sign the record of a restore, but the configuration on the same machine can. Each step runs the
+// commands that the step before has printed.
+func TestRestoreByFlagsBesideAConfiguration(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		flags, port string
+		finishIn    string // a directory
+		finishes    string // how often --finish is needed
+	}{
+		"only the store": {port: "2379", finishIn: "/", finishes: "1"},
+		"a new address":  {flags: "--endpoints 127.0.0.1:2479", port: "2479", finishIn: ".", finishes: "2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inPrivate(t, `
+up one 2379; ${init/--unencrypted/--encrypt}
+kill $!; wait $! || true; rm -r one
+follow() { grep '^ *requorum ' shown | (cd $1; bash -e) >next 2>&1; mv next shown; cat shown; }
+requorum restore dcs --store b --data-dir $PWD/one --spool-dir s --allow-tmpfs-spool `+c.flags+` >shown 2>&1 || true
+follow .; up one `+c.port+` --listen-peer-urls http://127.0.0.1:12379
+for finishes in 1 2; do follow `+c.finishIn+`; grep -q 'not recorded' shown || break; done; echo finishes: $finishes
+requorum backup dcs; requorum check dcs`).Exits(t, command.ExitOK, "finishes: "+c.finishes, "0 problems")
+		})
+	}
+}
+
+// A configuration with the same name says nothing about the backups in another store.
+func TestRestoreByFlagsBesideAnotherConfiguration(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+up one 2379; ${init/--unencrypted/--encrypt}
+kill $!; wait $! || true; rm -r one; cp -r b copy
+restore="requorum restore dcs --store copy --data-dir $PWD/one --spool-dir s --allow-tmpfs-spool"
+$restore 2>&1 || $restore --identity-file requorum.key 2>&1`).
+		Exits(t, command.ExitOK, "--identity-file FILE", "requorum.restore --store file://")
+}
+
+// The service could not store its last changes, which are in the queue of the configuration.
+func TestRestoreByFlagsReadsTheConfiguredQueue(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+PATH=$PATH:`+filepath.Dir(etcdtest.Binary(t, "etcdctl", etcdtest.Latest))+`
+eventually() { for i in $(seq 600); do eval "$1" && return; sleep .1; done; false; }
+up one 2379; etcd=$!; $init; sed -i 's/capture: 5s/capture: 1s/' requorum.yaml
+requorum serve 2>served & serve=$!
+eventually 'grep -q captured served'; etcdctl put stored 1; eventually 'find b | grep -q "changes.*0002-"'
+mv b away; touch b; etcdctl put queued 1; eventually 'find s/capture-dcs | grep -q "0003-"'
+kill -9 $serve $etcd; wait || true; rm -r one b; mv away b
+requorum restore dcs --store b --data-dir one --spool-dir other --allow-tmpfs-spool`).
+		Exits(t, command.ExitOK, "Restored 2 keys")
+}
