@@ -58,6 +58,20 @@ requorum serve 2>served & serve=$!
 eventually 'grep -q captured served'; etcdctl put stored 1; eventually 'find b | grep -q "changes.*0002-"'
 mv b away; touch b; etcdctl put queued 1; eventually 'find s/capture-dcs | grep -q "0003-"'
 kill -9 $serve $etcd; wait || true; rm -r one b; mv away b
-requorum restore dcs --store b --data-dir one --spool-dir other --allow-tmpfs-spool`).
-		Exits(t, command.ExitOK, "Restored 2 keys")
+restore="requorum restore dcs --store $PWD/b --allow-tmpfs-spool"
+echo beside: $($restore --data-dir one --spool-dir other | grep -o 'Restored . keys')
+mkdir far; cd far; echo far: $($restore --data-dir one --spool-dir ../s | grep -o 'Restored . keys')`).
+		Exits(t, command.ExitOK, "beside: Restored 2 keys", "far: Restored 2 keys")
+}
+
+// The configuration has the old address of etcd, and the last call leads to the new one.
+func TestFinishWithAnOutdatedAddress(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+up one 2379; $init
+kill $!; wait $! || true; rm -r one
+requorum restore --data-dir one >shown; up one 2479 --listen-peer-urls http://127.0.0.1:12379
+eval $(grep -e --finish shown) >failed 2>&1 && exit 9; cat failed
+grep -A 2 'config update' failed | grep '^ *requorum ' | sed 's|URL$|http://127.0.0.1:2479|' | bash -e
+requorum check dcs`).Exits(t, command.ExitOK, "first of the restored cluster", "0 problems")
 }

@@ -142,6 +142,29 @@ eval $(grep -e --finish shown); values`).Exits(t, command.ExitOK, "plan: 1", "re
 	}
 }
 
+// A person goes back to the moment before a mistake. Only the job has the writes that came shortly before it.
+func TestRestoreOfAMomentNamesLaterWritesOfAJob(t *testing.T) {
+	t.Parallel()
+	const writes = "etcdctl put changed later; etcdctl del deleted; "
+	for name, job := range map[string]struct{ before, after string }{
+		"cron":  {writes + "requorum backup $flags", "requorum backup $flags"},
+		"serve": {"serve $flags; " + writes + "captured default 5", "captured default 6"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inPrivate(t, earlierSetUp(t)+`
+mark() { sleep 1; date -u +%FT%T.%3NZ; sleep 1; }
+early=$(mark); `+job.before+`; moment=$(mark); etcdctl put changed oops; `+job.after+`
+warnings() { grep -c 'has stored later writes' shown || true; }
+requorum restore dcs --at $early --replace-healthy dcs --plan >shown 2>&1; echo early: $(warnings)
+requorum restore dcs --at $moment --replace-healthy dcs --plan >shown 2>&1; cat shown
+eval $(grep 'requorum export' shown) --spool-dir s --allow-tmpfs-spool
+eval $(grep 'requorum restore .*--from' shown) --yes 2>&1
+values`).Exits(t, command.ExitOK, "early: 0", "values: later.")
+		})
+	}
+}
+
 // An etcd that was emptied has the same ID and a lower revision. Its earlier backups have no later writes.
 func TestRestoreIgnoresBackupsByFlagsOfAnEarlierHistory(t *testing.T) {
 	t.Parallel()

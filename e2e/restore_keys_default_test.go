@@ -298,3 +298,15 @@ func TestDrillAfterRestoreKeys(t *testing.T) {
 
 	s.run("drill", "dcs", "-o", "json").Exits(t, command.ExitOK, installed)
 }
+
+// The variable was set for one command, so the undo on a screen names the configuration.
+func TestUndoNamesTheConfigurationOfAVariable(t *testing.T) {
+	t.Parallel()
+	need.Programs(t, "script")
+	inPrivate(t, earlierSetUp(t)+`
+etcdctl del deleted; mkdir far; cd far
+REQUORUM_DETAIL= REQUORUM_CONFIG=../requorum.yaml \
+	script -qec 'stty cols 80; requorum restore-keys dcs deleted --yes' /dev/null </dev/null | tr -d '\r' >shown
+echo restored $(values); eval $(grep -e --undo shown); echo undone $(values)`).
+		Exits(t, command.ExitOK, "restored values: before before.", "undone values: before.")
+}

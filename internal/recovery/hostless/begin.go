@@ -30,6 +30,8 @@ type Options struct {
 	restore.Options
 	// Endpoints are the client URLs that the caller knows. They can be empty.
 	Endpoints []string
+	// IsConfigured means that a configuration names the endpoints, and no flag.
+	IsConfigured bool
 	// PatroniTLS is for the nodes of scopes that are not configured. It can be nil.
 	PatroniTLS *tls.Config
 }
@@ -38,7 +40,7 @@ type Options struct {
 func (o Options) asCopy(name string) Options {
 	o.Elsewhere = &restore.Elsewhere{Cluster: o.Cluster, Repository: o.Repository}
 	o.Cluster, o.Endpoints, o.Agents, o.Finder = name, nil, nil, nil
-	o.AgentOptions.Elsewhere = true
+	o.IsConfigured, o.AgentOptions.Elsewhere = false, true
 	o.AgentOptions.PatroniSync = cmp.Or(o.AgentOptions.PatroniSync, agents.PatroniSyncKeep)
 	return o
 }

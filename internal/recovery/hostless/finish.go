@@ -203,12 +203,18 @@ func (s *search) explain(missing []restore.Member) error {
 	}
 	choices := []advice.Choice{advice.After(step)}
 
-	if len(s.found) >= lineage.Majority(len(s.plan.Members)) {
+	const hasMoved = "etcd serves clients at another URL"
+	newURL := advice.Flag{Name: "--endpoints", Value: "URL"}
+	switch {
+	case len(s.found) >= lineage.Majority(len(s.plan.Members)):
 		choices = append(choices, advice.Repeat(advice.Each("--without", names...)...).
 			Noting("continues with the members that answer"))
-	} else if len(s.options.Endpoints) == 0 {
-		choices = append(choices, advice.Repeat(advice.Flag{Name: "--endpoints", Value: "URL"}).
-			OnlyIf("etcd serves clients at another URL"))
+	case s.options.IsConfigured:
+		update := advice.Run("config update", s.options.Cluster).With(newURL).OnlyIf(hasMoved)
+		update.Then = new(advice.Repeat())
+		choices = append(choices, update)
+	case len(s.options.Endpoints) == 0:
+		choices = append(choices, advice.Repeat(newURL).OnlyIf(hasMoved))
 	}
 	return &advice.Error{Err: err, Offer: advice.Of(choices...)}
 }

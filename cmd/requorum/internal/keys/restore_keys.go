@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/recovery/restorekeys"
@@ -278,11 +280,12 @@ func (r *keysRun) carryOut(ctx context.Context, plan keysPlan, d writeDecision) 
 	return printOutcome(t, r.flags, request.MainPoint(), plan.steps, done, err)
 }
 
-// spellUndo returns the command that puts the keys of a safety copy back. A script may run it in another directory, so
-// only a person at a screen gets it without the path of the configuration.
+// spellUndo returns the command that puts the keys of a safety copy back. A script may run it in another directory, and
+// a variable may be set for one command, so it names the configuration in these cases.
 func spellUndo(t *wiring.Target, f RestoreKeysFlags, saved string) string {
 	undo := advice.Run("restore-keys", t.Cluster.Name).With(advice.Each("--undo", saved)...).With(f.again...).Command
-	if t.JSON() || !t.IsBriefScreen() {
+	isForScript := t.JSON() || !t.IsBriefScreen()
+	if isForScript || os.Getenv(config.FileVariable) != "" {
 		undo.Program = t.Command()
 	}
 	return t.Spell(undo)

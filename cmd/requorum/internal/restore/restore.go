@@ -17,7 +17,6 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/store/trust"
-	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -156,14 +155,14 @@ func runRestore(ctx context.Context, env *wiring.Env, name string, f wiring.Rest
 	if f.Plan {
 		plan, err := r.Plan(ctx)
 		if hasSource := plan.TargetRevision > 0; hasSource {
-			defer wiring.WarnOfLaterUnnamed(t, plan.Source.Revision)
+			defer wiring.WarnOfLaterUnnamed(t, plan.Source.Revision, plan.Request)
 		}
 		return showPlan(t, plan, err)
 	}
 
 	report, err := r.Run(t.WaitWhileBusy(ctx))
 	if report.OK {
-		defer wiring.WarnOfLaterUnnamed(t, report.Source.Revision, advice.Each("--replace-healthy", t.Cluster.Name)...)
+		defer wiring.WarnOfLaterUnnamed(t, report.Source.Revision, restore.Request{ReplaceHealthy: true})
 	}
 	if report.OK && f.Members != "" {
 		t.PrintNote("%s is not configured yet: add it to the configuration, with the members of %s and stores: [%s], "+

@@ -94,12 +94,17 @@ func (c hostlessCall) showSteps(out written) {
 
 // lastCommand returns the command that proves the cluster of a decision.
 func (c hostlessCall) lastCommand(t *wiring.Target, decision string) advice.Command {
+	// A person starts etcd in between, often in another directory, so the command has absolute paths.
+	if absolute, err := filepath.Abs(decision); err == nil {
+		decision = absolute
+	}
+
 	command := advice.Run("restore", t.Cluster.Name).Command.With(advice.Flag{Name: "--finish", Value: decision})
 	if deadline := t.Flags.Lookup("agent-deadline"); deadline.Changed {
 		command = command.With(advice.Flag{Name: "--agent-deadline", Value: deadline.Value.String()})
 	}
 
-	// A person starts etcd in between, often in another directory, so the command names the configuration.
+	// Only a configuration can sign the record.
 	signer := wiring.SignerHere(t)
 	switch mayMeanOtherMachines := len(t.Cluster.Endpoints) > 0; {
 	case !t.IsByFlags():

@@ -3,6 +3,8 @@ package wiring
 import (
 	"context"
 	"slices"
+
+	"github.com/requorum/requorum/internal/store/changes"
 )
 
 // This file is about a call by flags on a machine whose configuration has the same backups. The call takes no setting
@@ -41,10 +43,19 @@ func SignerHere(t *Target) *Target {
 	return configured
 }
 
-// UseConfiguredQueue makes t read the changes that the service of this machine could not store yet.
+// UseConfiguredQueue makes a call by flags read the changes that the service of this machine could not store yet. If
+// the configuration is not found, as in another directory, its spool is probably the default, too.
 func UseConfiguredQueue(ctx context.Context, t *Target) {
-	configured := ConfiguredHere(t)
-	if configured != nil && QueueOf(configured).HasChanges(ctx) {
-		t.configuredQueue = QueueOf(configured)
+	if !t.IsByFlags() || QueueOf(t).HasChanges(ctx) {
+		return
+	}
+
+	queue := changes.QueueIn(t.Spool().Dir, t.Cluster.Name)
+	if configured := ConfiguredHere(t); configured != nil {
+		queue = QueueOf(configured)
+	}
+
+	if queue.HasChanges(ctx) {
+		t.configuredQueue = queue
 	}
 }

@@ -56,6 +56,7 @@ func HostlessOptions(ctx context.Context, t *Target, f RestoreFlags) (o hostless
 	}
 	o.Command, o.Call = cmp.Or(o.Command, "requorum"), t.Complete
 
+	o.IsConfigured = !t.IsByFlags()
 	if !t.HasDefaultEndpoint {
 		o.Endpoints = setting.Texts(cl.Endpoints)
 	}

@@ -244,7 +244,7 @@ func (env *Env) askWhichToRestore(ctx context.Context, f *SourceFlags) error {
 		rows = append(rows, t.Cluster.Name+": "+describeLastBackup(ctx, t))
 	}
 	return cli.Usage("CLUSTER is missing: write one of these names after the command. If several are of your etcd, "+
-		"take the one with the newest backup:\n  %s", strings.Join(rows, "\n  "))
+		"take the one with the newest backup from before the outage:\n  %s", strings.Join(rows, "\n  "))
 }
 
 func describeLastBackup(ctx context.Context, t *Target) string {
