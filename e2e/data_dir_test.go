@@ -241,10 +241,10 @@ lose() { kill -9 $!; wait $! || true; rm -rf one wal; }
 quiet() { requorum backup "$@" >out 2>&1; ! grep 'new history' out || exit 9; }
 last() { eval "$user $(tail -1 out)" >next; tee out <next; }
 
-up one 2379; requorum init dcs --store b --encrypt $spool; lose
+up one 2379; requorum init dcs --store b --encrypt $spool; lose; mv requorum.yaml elsewhere.yaml
 requorum restore --store b --identity-file requorum.key $spool --data-dir one --wal-dir wal >out
-up one 2379 --wal-dir wal; last; grep -q 'no signing key' out
-cp one/member/requorum.restore .; eval "$(grep -A1 'run there' out | tail -1)"; quiet dcs
+up one 2379 --wal-dir wal; last; grep -q 'no signing key' out; mv elsewhere.yaml requorum.yaml
+cp one/member/requorum.restore .; eval "$(grep -m1 '^ *requorum restore' out)"; quiet dcs
 
 requorum export -f db; rm requorum.yaml; requorum backup --store plain $spool; chmod -R a+rX plain; lose
 user='setpriv --reuid 12345 --regid 12345 --clear-groups'
