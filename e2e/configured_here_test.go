@@ -64,6 +64,22 @@ mkdir far; cd far; echo far: $($restore --data-dir one --spool-dir ../s | grep -
 		Exits(t, command.ExitOK, "beside: Restored 2 keys", "far: Restored 2 keys")
 }
 
+// An ordinary user restores on the machine of the service, whose files only root can read. Backups of another machine
+// have nothing in that queue.
+func TestRestoreByFlagsWarnsOfAClosedQueue(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+mount -t tmpfs none /var/lib; mkdir -m 700 /var/lib/requorum
+up one 2379; requorum init dcs --store b --unencrypted --allow-tmpfs-spool -c /var/lib/requorum/requorum.yaml
+kill $!; wait $! || true; chmod -R a+rX b
+restore="requorum restore --store b --allow-tmpfs-spool --data-dir new --plan"
+user="env HOME=$PWD XDG_CACHE_HOME= setpriv --reuid 12345 --regid 12345 --clear-groups"
+warnings() { "$@" >shown 2>&1 && grep -c 'may not read /var/lib/requorum/spool/capture-dcs' shown || cat shown; }
+echo user: $(warnings $user $restore -q); echo root: $(warnings $restore)
+echo elsewhere: $(warnings unshare -u bash -ec "echo other >/proc/sys/kernel/hostname; $user $restore")`).
+		Exits(t, command.ExitOK, "user: 1", "root: 0", "elsewhere: 0")
+}
+
 // The configuration has the old address of etcd, and the last call leads to the new one.
 func TestFinishWithAnOutdatedAddress(t *testing.T) {
 	t.Parallel()

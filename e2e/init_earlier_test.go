@@ -102,7 +102,9 @@ func TestRestoreNamesLaterWritesOfAJob(t *testing.T) {
 		"cron": writes + "requorum backup $flags",
 		"cron with a key": writes + "flags+=\" --recipient $(requorum keygen -f job.key 2>&1 | " +
 			"grep -o -m 1 'age1[a-z0-9]*')\"; requorum backup $flags",
-		"serve": "serve $flags; " + writes + "captured default 5; sleep 1",
+		"serve":            "serve $flags; " + writes + "captured default 5; sleep 1",
+		"cron with a name": writes + "requorum backup old $flags",
+		"cron with a path": writes + "requorum backup old $flags --path team/etcd",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -140,6 +142,27 @@ up one 2379
 eval $(grep -e --finish shown); values`).Exits(t, command.ExitOK, "plan: 1", "refused: 14", c.values)
 		})
 	}
+}
+
+// A person names the cluster of the first backup by flags, although the configuration has gone on under another name.
+func TestRestoreOfTheOutdatedName(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, earlierSetUp(t)+`
+etcdctl put changed later; etcdctl del deleted; requorum backup dcs
+kill $etcd; wait $etcd || true; rm -r one
+requorum restore default $flags --data-dir one >refused 2>&1 || echo refused: $?; cat refused; test ! -e one
+eval $(grep 'requorum restore dcs' refused) >shown
+up one 2379
+eval $(grep -e --finish shown); values`).Exits(t, command.ExitOK, "refused: 14", "values: later.")
+}
+
+// Two machines run an etcd from one template, and share a store. Neither has later writes of the other.
+func TestRestoreIgnoresALookAlikeOfAnotherMachine(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, earlierSetUp(t)+`
+etcdctl put changed later; unshare -u bash -ec "echo other >/proc/sys/kernel/hostname; requorum backup other $flags"
+kill $etcd; wait $etcd || true; rm -r one
+requorum restore --data-dir one`).Exits(t, command.ExitOK, "Restored 2 keys")
 }
 
 // A person goes back to the moment before a mistake. Only the job has the writes that came shortly before it.

@@ -8,6 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// SystemSpool is the default of spool_dir, which the service of the package uses.
+const SystemSpool = "/var/lib/requorum/spool"
+
 // userSpool returns the spool in the user's cache directory. It returns "" for root, and without such a directory.
 func userSpool() string {
 	cache, err := os.UserCacheDir()

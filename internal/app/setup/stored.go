@@ -135,7 +135,7 @@ func StoredPaths(ctx context.Context, cfg *config.Config, cl *config.Cluster) (p
 			unlisted = errors.Join(unlisted, err)
 			continue
 		}
-		found, err := pathsIn(ctx, s)
+		found, err := PathsIn(ctx, s)
 		paths, unlisted = append(paths, found...), errors.Join(unlisted, err)
 	}
 
@@ -152,8 +152,8 @@ const (
 	maxForeign = 1000 // objects in a row
 )
 
-// pathsIn returns the paths of all clusters in a store.
-func pathsIn(ctx context.Context, s storage.Store) (paths []string, _ error) {
+// PathsIn returns the paths of all clusters in a store.
+func PathsIn(ctx context.Context, s storage.Store) (paths []string, _ error) {
 	after := ""
 	for range maxPaths {
 		path, err := findNextPath(ctx, s, after)

@@ -23,7 +23,7 @@ func TestPathsBehindManyChanges(t *testing.T) {
 		}
 	}
 
-	if got, err := pathsIn(t.Context(), store); err != nil || !slices.Equal(got, []string{"a", "team/b"}) {
+	if got, err := PathsIn(t.Context(), store); err != nil || !slices.Equal(got, []string{"a", "team/b"}) {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -99,6 +99,12 @@ func (q Queue) Open() (Store, error) {
 	return Store{Name: queueName, Store: files}, err
 }
 
+// IsClosed reports whether this user lacks the right to see what waits in the queue, or whether it exists.
+func (q Queue) IsClosed() bool {
+	_, err := os.ReadDir(string(q))
+	return os.IsPermission(err)
+}
+
 // HasChanges reports whether segments are known to wait in the queue.
 func (q Queue) HasChanges(ctx context.Context) bool { return len(q.Spans(ctx)) > 0 }
 

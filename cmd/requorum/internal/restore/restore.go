@@ -150,19 +150,19 @@ func runRestore(ctx context.Context, env *wiring.Env, name string, f wiring.Rest
 		return err
 	}
 
-	wiring.FindLaterUnnamed(ctx, t, f)
+	wiring.FindLaterWrites(ctx, t, f)
 
 	if f.Plan {
 		plan, err := r.Plan(ctx)
 		if hasSource := plan.TargetRevision > 0; hasSource {
-			defer wiring.WarnOfLaterUnnamed(t, plan.Source.Revision, plan.Request)
+			defer wiring.WarnOfLaterWrites(t, plan.Source.Revision, plan.Request)
 		}
 		return showPlan(t, plan, err)
 	}
 
 	report, err := r.Run(t.WaitWhileBusy(ctx))
 	if report.OK {
-		defer wiring.WarnOfLaterUnnamed(t, report.Source.Revision, restore.Request{ReplaceHealthy: true})
+		defer wiring.WarnOfLaterWrites(t, report.Source.Revision, restore.Request{ReplaceHealthy: true})
 	}
 	if report.OK && f.Members != "" {
 		t.PrintNote("%s is not configured yet: add it to the configuration, with the members of %s and stores: [%s], "+

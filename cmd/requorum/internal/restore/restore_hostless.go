@@ -115,7 +115,7 @@ func (c hostlessCall) begin(ctx context.Context) error {
 		return err
 	}
 
-	wiring.FindLaterUnnamed(ctx, t, c.flags)
+	wiring.FindLaterWrites(ctx, t, c.flags)
 	c.layout.Without = c.flags.Without
 	result, err := hostless.Begin(t.WaitWhileBusy(ctx), o, hostless.Request{
 		Layout: c.layout, As: c.flags.As, DataDir: c.dataDir, WALDir: c.walDir, FileDir: c.chooseFileDir(t),
@@ -181,7 +181,7 @@ func (c hostlessCall) chooseFileDir(t *wiring.Target) string {
 
 // confirm shows the plan, and asks what the flags have not answered.
 func (c hostlessCall) confirm(ctx context.Context, t *wiring.Target, plan restore.Plan, q hostless.Questions) error {
-	if err := wiring.RefuseLaterUnnamed(t, plan); err != nil {
+	if err := wiring.RefuseLaterWrites(t, plan); err != nil {
 		return err
 	}
 	if c.flags.Plan {

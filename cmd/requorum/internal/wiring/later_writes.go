@@ -6,37 +6,71 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
 )
 
-// This file keeps a restore from silently ignoring the later writes that a job from before init has stored.
+// This file keeps a restore from silently ignoring later writes: those that another job has stored of the same etcd,
+// and those in a queue that this user cannot read.
 
-// FindLaterUnnamed prepares the warning and the refusal below, if the flags ask for the newest state or a moment. It
-// must precede a restore, which begins a new history.
-func FindLaterUnnamed(ctx context.Context, t *Target, f RestoreFlags) {
+// FindLaterWrites prepares [WarnOfLaterWrites] and [RefuseLaterWrites], if the flags ask for the newest state or a
+// moment. It must precede a restore, which begins a new history.
+func FindLaterWrites(ctx context.Context, t *Target, f RestoreFlags) {
 	ref, _ := state.ParseRef(f.At, cli.Now()) // what it cannot read has no moment
 	namesPoint := f.At != "" && ref.Moment.IsZero()
 	if namesPoint || f.Before != "" || strings.HasPrefix(f.From, "file:") || f.As != "" {
 		return
 	}
 
-	// An etcd that was emptied can have had a higher revision before.
-	unnamed, own, ok := findNewestOfBoth(ctx, t, ref.Moment)
-	if ok && unnamed.revision > own.revision && !unnamed.time.Before(own.backup.Time) {
-		t.laterUnnamed = &unnamed
+	ctx, cancel := context.WithTimeout(ctx, searchWait)
+	defer cancel()
+	warnOfClosedQueue(ctx, t)
+
+	own, others := findStatesOfEtcd(ctx, t, openOtherPaths(ctx, t), ref.Moment)
+	latest := own.revision
+	for _, other := range others {
+		// An etcd that was emptied can have had a higher revision before.
+		if other.revision > latest && !other.time.Before(own.backup.Time) {
+			t.laterWrites, latest = &other, other.revision
+		}
 	}
 }
 
-// WarnOfLaterUnnamed warns, also with --quiet, if the cluster default has writes of this etcd after the revision that
-// is restored. over has the flags that a restore of the later state needs.
-func WarnOfLaterUnnamed(t *Target, restored int64, over restore.Request) {
-	later := t.laterUnnamed
+// warnOfClosedQueue warns a call by flags, also with --quiet, if this machine has taken the backups, and this user
+// cannot look into the queue of its service. It is no refusal, because the queue is usually empty, and it is kept.
+func warnOfClosedQueue(ctx context.Context, t *Target) {
+	queue := changes.QueueIn(config.SystemSpool, t.Cluster.Name)
+	if configured := ConfiguredHere(t); configured != nil {
+		queue = QueueOf(configured)
+	}
+	if !t.IsByFlags() || !queue.IsClosed() {
+		return
+	}
+
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return
+	}
+	newest, err := findNewest(ctx, repo, time.Time{})
+	if err != nil || !newest.backup.IsFromConfiguration() || newest.backup.Host != Hostname() {
+		return
+	}
+
+	fmt.Fprintf(t.Prose(t.Err), "warning: you may not read %s, where the service keeps the writes that it could not "+
+		"store. If the store was unreachable before the outage, restore as root, or those writes are missing.\n", queue)
+}
+
+// WarnOfLaterWrites warns, also with --quiet, if another cluster in the stores has writes of this etcd after the
+// revision that is restored. over has the flags that a restore of the later state needs.
+func WarnOfLaterWrites(t *Target, restored int64, over restore.Request) {
+	later := t.laterWrites
 	if later == nil || later.revision <= restored {
 		return
 	}
@@ -51,28 +85,37 @@ func WarnOfLaterUnnamed(t *Target, restored int64, over restore.Request) {
 		t.Spell(useFile.Command))
 }
 
-// RefuseLaterUnnamed is [WarnOfLaterUnnamed] for a restore into a data dir, which asks nothing and has no rollback.
-func RefuseLaterUnnamed(t *Target, plan restore.Plan) error {
-	later, restored := t.laterUnnamed, plan.Source.Revision
+// RefuseLaterWrites is [WarnOfLaterWrites] for a restore into a data dir, which asks nothing and has no rollback.
+func RefuseLaterWrites(t *Target, plan restore.Plan) error {
+	later, restored := t.laterWrites, plan.Source.Revision
 	if later == nil || later.revision <= restored {
 		return nil
 	}
 
-	// A snapshot file does not show the version of etcd.
-	ofFile := []advice.Flag{advice.From("file:" + later.file()), {Name: "--target-version", Value: plan.TargetVersion}}
-	useFile := advice.Paste(t.Repeat(ofFile, "at"))
-	useLater := advice.Paste(later.export(t).String()).
-		Keeping(fmt.Sprint("the writes up to revision ", later.revision)).
-		Noting("writes a file that is not encrypted; delete it after the restore")
-	useLater.Then = &useFile
-
+	useLater := later.offerRestore(t, plan).Keeping(fmt.Sprint("the writes up to revision ", later.revision))
 	useOwn := advice.Repeat(advice.At(strconv.FormatInt(restored, 10))).Losing(advice.WritesAfter(restored))
 	return agents.Refusal{What: later.describe(restored), Risk: "these writes are lost"}.Offering(useLater, useOwn)
 }
 
+// offerRestore returns the present call for this state. Flags can name its cluster; a configuration needs a file.
+func (s storedState) offerRestore(t *Target, plan restore.Plan) advice.Choice {
+	isChosenByName := t.IsByFlags() && t.Cluster.Path == t.Cluster.Name && config.IsName(s.path)
+	if renamed, ok := t.RepeatWithOtherCluster(t.Cluster.Name, s.path); ok && isChosenByName {
+		return renamed
+	}
+
+	// A snapshot file does not show the version of etcd.
+	ofFile := []advice.Flag{advice.From("file:" + s.file()), {Name: "--target-version", Value: plan.TargetVersion}}
+	useFile := advice.Paste(t.Repeat(ofFile, "at"))
+
+	export := advice.Paste(s.export(t).String()).Noting("writes a file that is not encrypted; delete it after the restore")
+	export.Then = &useFile
+	return export
+}
+
 func (s storedState) describe(restored int64) string {
-	return fmt.Sprintf("a job without this configuration has stored later writes of this etcd, as cluster %q. They "+
-		"reach revision %d, and this restore only %d", config.DefaultCluster, s.revision, restored)
+	return fmt.Sprintf("another job has stored later writes of this etcd, as cluster %q. They reach revision %d, and "+
+		"this restore only %d", s.path, s.revision, restored)
 }
 
 // file returns the name for the exported state. It has the revision, so that no file of an earlier outage is restored.
@@ -80,7 +123,12 @@ func (s storedState) file() string { return fmt.Sprintf("revision-%d.db", s.revi
 
 // export returns the command that writes the state to a file.
 func (s storedState) export(t *Target) advice.Choice {
-	command := advice.Run("export", config.DefaultCluster).With(advice.At(s.ref)).With(advice.Each("-f", s.file())...)
+	command := advice.Run("export", s.path)
+	if !config.IsName(s.path) {
+		command = advice.Run("export", s.backup.Cluster).With(advice.Each("--path", s.path)...)
+	}
+
+	command = command.With(advice.At(s.ref)).With(advice.Each("-f", s.file())...)
 	for _, name := range t.Cluster.Stores {
 		command = command.With(advice.Each("--store", t.Config.Stores[name].URL())...)
 	}

@@ -46,7 +46,7 @@ type Target struct {
 	Progress     restore.Progress   // of restores, if it is not the reporter
 	Brief        *summary.Writer    // see Narrate; nil for other commands, and with -v
 
-	laterUnnamed    *storedState  // see FindLaterUnnamed
+	laterWrites     *storedState  // see FindLaterWrites
 	configuredQueue changes.Queue // see UseConfiguredQueue
 }
 
