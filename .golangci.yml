@@ -1,4 +1,4 @@
-# golangci-lint 2.15.0; `make lint` builds and runs it.
+# golangci-lint 2.16.0; `make lint` builds and runs it.
 version: "2"
 
 run:

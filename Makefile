@@ -17,15 +17,15 @@ COMMIT  := $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 BUILD   := $(GO) build -buildvcs=false -ldflags '$(LDFLAGS)'
 
-GOLANGCI_VERSION := 2.15.0
+GOLANGCI_VERSION := 2.16.0
 GOLANGCI         := $(CACHE)/golangci-lint-$(GOLANGCI_VERSION)/golangci-lint
 GOTESTSUM_VERSION := 1.13.0
 GOTESTSUM        := $(CACHE)/gotestsum-$(GOTESTSUM_VERSION)/gotestsum
-APIDIFF_VERSION  := 0.0.0-20261121134650-e1094eeca1b5
+APIDIFF_VERSION  := 0.0.0-20261211212107-2c960c75c82f
 APIDIFF          := $(CACHE)/apidiff-$(APIDIFF_VERSION)/apidiff
-NFPM_VERSION     := 2.48.0
+NFPM_VERSION     := 2.49.1
 NFPM             := $(CACHE)/nfpm-$(NFPM_VERSION)/nfpm
-REGCTL_VERSION   := 0.12.0
+REGCTL_VERSION   := 0.12.1
 REGCTL           := $(CACHE)/regctl-$(REGCTL_VERSION)/regctl
 ACTIONLINT_VERSION := 1.7.12
 ACTIONLINT       := $(CACHE)/actionlint-$(ACTIONLINT_VERSION)/actionlint

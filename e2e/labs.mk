@@ -3,7 +3,7 @@
 # The S3 servers of lab-stores. The directory gets a new number when the packages change.
 STORE_PACKAGES := minio-server=2025.01.20.14.49.07 seaweedfs=4.18 rclone=1.73.3
 STORES         := $(CACHE)/stores-1
-AZURITE_VERSION := 3.35.0
+AZURITE_VERSION := 3.38.0
 AZURITE         := $(CACHE)/azurite-$(AZURITE_VERSION)/node_modules/.bin/azurite-blob
 
 # What lab-release runs. These Debian packages are only unpacked, so that no daemon starts on this machine.

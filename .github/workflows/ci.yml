@@ -22,7 +22,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: golang:1.26-bookworm # the tests use Debian 12's packages
+      image: golang:1.27-bookworm # the tests use Debian 12's packages
       options: --privileged --init # test hosts are namespaces
       volumes: [/tmp, /cache] # their disks are overlays, which cannot be on the container's own overlay
     env:

@@ -30,7 +30,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 70
     container: # as in ci.yml
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init
       volumes: [/tmp, /cache]
     defaults:
@@ -47,7 +47,7 @@ jobs:
       - name: Install npm, which brings Azurite
         if: matrix.lab == 'stores'
         uses: actions/setup-node@v5
-        with: {node-version: 22}
+        with: {node-version: 26}
       - run: make -s nightly ONLY="$LAB" | tee -a "$GITHUB_STEP_SUMMARY"
       - if: always()
         uses: actions/upload-artifact@v6

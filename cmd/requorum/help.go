@@ -32,8 +32,11 @@ const exitHelp = `Exit codes:
 // softBreak matches a line break inside a paragraph.
 var softBreak = regexp.MustCompile(`(\S)\n(\S)`)
 
-// localFlags matches the section of cobra's template that lists the flags of a command.
-var localFlags = regexp.MustCompile(`Flags:\n\{\{\.LocalFlags[^}]*\}\}`)
+// The sections of cobra's template that list flags.
+var (
+	localFlags  = regexp.MustCompile(`Flags:\n\{\{\.LocalFlags[^}]*\}\}`)
+	globalFlags = regexp.MustCompile(`Global Flags:\n\{\{\.InheritedFlags[^}]*\}\}`)
+)
 
 // formatHelp makes the help of all commands fit the screen.
 func formatHelp(a *cli.App, root *cobra.Command) {
@@ -52,7 +55,7 @@ func formatHelp(a *cli.App, root *cobra.Command) {
 		if a.IsBriefScreen() {
 			describe = describeFlagsBriefly
 		}
-		usage := strings.ReplaceAll(template, ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", width))
+		usage := globalFlags.ReplaceAllLiteralString(template, describeGlobalFlags(cmd, width))
 		cmd.SetUsageTemplate(localFlags.ReplaceAllLiteralString(usage, describe(cmd, width)))
 
 		// cobra does not wrap its lists of commands.

@@ -142,7 +142,21 @@ func (g flagGroup) describe(cmd *cobra.Command, width int) string {
 	set := pflag.NewFlagSet(g.title, pflag.ContinueOnError)
 	set.SortFlags = false
 	for _, name := range g.names {
-		set.AddFlag(cmd.LocalFlags().Lookup(name))
+		shown := *cmd.Flag(name)
+		if shown.Value.Type() == "bool" {
+			shown.Value = bareSwitch{shown.Value}
+		}
+		set.AddFlag(&shown)
 	}
 	return g.title + ":\n" + strings.TrimRight(set.FlagUsagesWrapped(width), " \n")
+}
+
+// A bareSwitch hides the method IsBoolFlag of a value, so that pflag writes no "[=true|false]" after the flag's name.
+type bareSwitch struct{ pflag.Value }
+
+// describeGlobalFlags returns the help for the flags that a command inherits.
+func describeGlobalFlags(cmd *cobra.Command, width int) string {
+	global := flagGroup{title: "Global Flags"}
+	cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) { global.names = append(global.names, f.Name) })
+	return global.describe(cmd, width)
 }

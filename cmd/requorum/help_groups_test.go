@@ -16,7 +16,7 @@ func TestHelpHasGroups(t *testing.T) {
 		"restore":      {"\nFlags:\n      --plan ", "\nPatroni:\n      --empty "},
 		"backup":       {"\nFlags:\n      --store ", "\nIf etcd needs TLS or a login:\n      --ca "},
 		"restore-keys": {"client certificate FILE\n      --cert-key "},
-		"serve":        {"\nTemporary files:\n      --spool-dir "},
+		"serve":        {"\nTemporary files:\n      --spool-dir ", "\nGlobal Flags:\n  -c, ", "\n  -q, --quiet  "},
 	} {
 		root := newRoot(&wiring.Env{App: &cli.App{}})
 		var out strings.Builder

@@ -6,7 +6,7 @@
 # The service gets no access to Docker. Restore as root on the host, in this directory: requorum restore dcs
 services:
   etcd:
-    image: quay.io/coreos/etcd:v3.7.3
+    image: quay.io/coreos/etcd:v3.7.5
     container_name: etcd
     restart: always
     command:

@@ -22,9 +22,9 @@ import (
 // available there, it is the version in Debian 12.
 const (
 	V34    = "3.4.23"
-	V35    = "3.5.35"
-	V36    = "3.6.16"
-	V37    = "3.7.3"
+	V35    = "3.5.37"
+	V36    = "3.6.18"
+	V37    = "3.7.5"
 	Latest = V37
 )
 
@@ -32,7 +32,7 @@ const (
 func Versions() []string { return []string{V34, V35, V36, V37} }
 
 // VersityGW is the version of the S3 server for tests of stores.
-const VersityGW = "1.8.0"
+const VersityGW = "1.12.0"
 
 // KubeAPI is the version of the Kubernetes API with which kubemanifests checks manifests.
 const KubeAPI = "0.34.4"

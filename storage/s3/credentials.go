@@ -21,7 +21,7 @@ import (
 
 const (
 	// renewBefore is how long before their end keys are renewed, because a request takes time, and clocks differ. The
-	// SDK's own window would fail a request with valid keys if their source is away.
+	// SDK does that for a role, but not for a credential_process.
 	renewBefore = 5 * time.Minute
 
 	// renewPause is the time between two early renewals. A source may return the same keys, or short-lived ones.
@@ -29,7 +29,7 @@ const (
 )
 
 // renewedCredentials follows the shared files of AWS, which the SDK reads only once. Other programs write temporary
-// keys there. It also renews the keys of a role before they expire.
+// keys there. It also renews temporary keys before they expire.
 type renewedCredentials struct {
 	load func(context.Context) (aws.Config, error)
 

@@ -7,6 +7,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -24,16 +26,21 @@ type role struct {
 	isAway atomic.Bool
 }
 
-// startRole makes a role the default credentials. Its keys have a lifetime.
-func startRole(t *testing.T, lifetime time.Duration) *role {
+// startRole makes a role the default credentials. Its first keys have a lifetime; later ones last for an hour.
+func startRole(t *testing.T, first time.Duration) *role {
 	r := new(role)
 	source := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if r.isAway.Load() {
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}
+
+		token, lifetime := r.issued.Add(1), time.Hour
+		if token == 1 {
+			lifetime = first
+		}
 		fmt.Fprintf(w, `{"AccessKeyId": "a", "SecretAccessKey": "s", "Token": "%d", "Expiration": %q}`,
-			r.issued.Add(1), time.Now().Add(lifetime).Format(time.RFC3339))
+			token, time.Now().Add(lifetime).Format(time.RFC3339))
 	}))
 	t.Cleanup(source.Close)
 
@@ -85,10 +92,9 @@ func TestEveryTokenIsExpired(t *testing.T) {
 	}
 }
 
-// The SDK takes five minutes off the life of a container's keys, so these have three left.
 func TestTokenIsRenewedEarly(t *testing.T) {
 	for isAway, want := range map[bool]string{false: "2", true: "1"} {
-		source := startRole(t, 8*time.Minute)
+		source := startRole(t, 3*time.Minute)
 		var last string
 		s := acceptingTokens(t, func(_ *http.Request, token string) bool {
 			last = token
@@ -100,6 +106,37 @@ func TestTokenIsRenewedEarly(t *testing.T) {
 		storagetest.Put(t, s, "second", nil)
 		if last != want {
 			t.Errorf("source away: %t: the second request has token %s, want %s", isAway, last, want)
+		}
+	}
+}
+
+// The SDK keeps the keys of a credential_process until their last second.
+func TestTokenOfAProgramIsRenewedEarly(t *testing.T) {
+	dir := t.TempDir()
+	write := func(name, text string) {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	issue := func(token string) {
+		write("keys", fmt.Sprintf(`{"Version": 1, "AccessKeyId": "a", "SecretAccessKey": "s", "SessionToken": %q, `+
+			`"Expiration": %q}`, token, time.Now().Add(3*time.Minute).Format(time.RFC3339)))
+	}
+
+	noEnvironment(t)
+	write("config", "[default]\ncredential_process = cat "+filepath.Join(dir, "keys"))
+	t.Setenv("AWS_CONFIG_FILE", filepath.Join(dir, "config"))
+	var last string
+	s := acceptingTokens(t, func(_ *http.Request, token string) bool {
+		last = token
+		return false
+	})
+
+	for _, token := range []string{"1", "2"} {
+		issue(token)
+		storagetest.Put(t, s, token, nil)
+		if last != token {
+			t.Errorf("the request has token %s, want %s", last, token)
 		}
 	}
 }

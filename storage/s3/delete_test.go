@@ -69,8 +69,8 @@ func TestDeleteVersions(t *testing.T) {
 
 func TestDeleteLocked(t *testing.T) {
 	server := storagetest.StartS3(t, storagetest.S3Options{})
-	bucket := server.LockedBucket(t)
-	s := adjusted(t, options(server, bucket))
+	var bucket string
+	var s *Store
 	tomorrow := time.Now().Add(24 * time.Hour)
 	for name, lock := range map[string]func(key string) error{
 		"retention": func(key string) error {
@@ -103,6 +103,9 @@ func TestDeleteLocked(t *testing.T) {
 			return err
 		},
 	} {
+		bucket = server.LockedBucket(t) // a default retention would lock the objects of the other cases
+		s = adjusted(t, options(server, bucket))
+
 		storagetest.Put(t, s, name, []byte("x"))
 		if err := lock(name); err != nil {
 			t.Fatalf("%s: %v", name, err)

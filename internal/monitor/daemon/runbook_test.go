@@ -9,8 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/extension"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
+	"github.com/yuin/goldmark/v2/renderer/html"
 
 	"github.com/requorum/requorum/internal/text/problem"
 )
@@ -57,14 +58,17 @@ func TestRunbookIsCurrent(t *testing.T) {
 // convertRunbook turns a part of the manual into a template. A link becomes the name of its page.
 func convertRunbook(t *testing.T, markdown string) string {
 	t.Helper()
-	markdown = strings.ReplaceAll(markdown, "](#", "](alerts.md#")
-	var html strings.Builder
-	if err := goldmark.New(goldmark.WithExtensions(extension.Table)).Convert([]byte(markdown), &html); err != nil {
+	source := []byte(strings.ReplaceAll(markdown, "](#", "](alerts.md#"))
+	document := parser.New(parser.WithExtensions(extension.NewTableParser())).Parse(source)
+
+	var page strings.Builder
+	renderer := html.New(html.WithExtensions(extension.NewTableHTMLRenderer()))
+	if err := renderer.Render(&page, source, document); err != nil {
 		t.Fatal(err)
 	}
 
 	link := regexp.MustCompile(`(?s)<a href="([^"#]*)[^"]*">(.*?)</a>`)
-	text := link.ReplaceAllString(html.String(), `$2 <span class="soft">(manual: $1)</span>`)
+	text := link.ReplaceAllString(page.String(), `$2 <span class="soft">(manual: $1)</span>`)
 	return regexp.MustCompile(`\bdcs\b`).ReplaceAllString(text, "{{.Cluster}}")
 }
 
