@@ -156,8 +156,8 @@ func findScopes(kv agents.Reader) []*scope {
 // /service/members/leader.
 func dirsOf(key string) []string {
 	var dirs []string
-	if i := strings.LastIndex(key, "/members/"); i >= 0 && !strings.Contains(key[i+len("/members/"):], "/") {
-		dirs = append(dirs, key[:i+1])
+	if dir, member, ok := strings.CutLast(key, "/members/"); ok && !strings.Contains(member, "/") {
+		dirs = append(dirs, dir+"/")
 	}
 	for _, name := range plainKeys() {
 		if dir, ok := strings.CutSuffix(key, "/"+name); ok {

@@ -177,8 +177,8 @@ func (o Options) jumps(ctx context.Context, local localUser, list string, depth 
 	for i, spec := range strings.Split(list, ",") {
 		spec = strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(spec), "ssh://"), "/")
 		q := hostQuery{local: local, config: o.Config}
-		if at := strings.LastIndexByte(spec, '@'); at >= 0 {
-			q.user, spec = spec[:at], spec[at+1:]
+		if user, address, ok := strings.CutLast(spec, "@"); ok {
+			q.user, spec = user, address
 		}
 		if q.host, q.port, err = net.SplitHostPort(spec); err != nil {
 			q.host = strings.Trim(spec, "[]") // without a port

@@ -193,18 +193,10 @@ func ParseRunKey(key string) (r Run, ok bool) {
 	if r.Started, ok = parseTime(rest[:len(TimeLayout)]); !ok {
 		return Run{}, false
 	}
-	rest = rest[len(TimeLayout)+1:]
-	i := strings.LastIndexByte(rest, '-')
-	if i < 0 {
+	if rest, r.ID, ok = strings.CutLast(rest[len(TimeLayout)+1:], "-"); !ok {
 		return Run{}, false
 	}
-	rest, r.ID = rest[:i], rest[i+1:]
-	i = strings.LastIndexByte(rest, '-')
-	if i < 0 {
-		return Run{}, false
-	}
-	r.Kind, r.Outcome = rest[:i], rest[i+1:]
-	if r.check() != nil {
+	if r.Kind, r.Outcome, ok = strings.CutLast(rest, "-"); !ok || r.check() != nil {
 		return Run{}, false
 	}
 	return r, true

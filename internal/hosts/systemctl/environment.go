@@ -98,8 +98,8 @@ func SplitAssignments(text string) (words []string) {
 
 // ParseFileSetting parses text such as "/etc/default/etcd (ignore_errors=yes)".
 func ParseFileSetting(line string) (path string, optional bool) {
-	if i := strings.LastIndex(line, " (ignore_errors="); i >= 0 {
-		return line[:i], strings.HasSuffix(line, "=yes)")
+	if path, ignoresErrors, ok := strings.CutLast(line, " (ignore_errors="); ok {
+		return path, ignoresErrors == "yes)"
 	}
 	return strings.TrimPrefix(line, "-"), strings.HasPrefix(line, "-")
 }
