@@ -32,6 +32,10 @@ linters:
       # A server outlives the call that starts it, and a loopback port is there or not.
       - text: (os/exec\.Command|net\.Listen) must not be called
         linters: [noctx]
+      # age deprecates the keys that are not post-quantum. Users have such keys, and Debian 12's age, with which a
+      # backup can be opened without requorum, reads no others.
+      - text: 'SA1019: filippo\.io/age.* keys are not post-quantum'
+        linters: [staticcheck]
       # A wait for a channel whose error somebody else reports.
       - source: ^\s*<-
         linters: [errcheck]

@@ -24,7 +24,7 @@ type Key struct {
 	Recipient string // public: age1…
 }
 
-// NewKey generates a key pair.
+// NewKey generates a key pair. It is not post-quantum, so that Debian 12's age can open a backup without requorum.
 func NewKey() (Key, error) {
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
