@@ -74,10 +74,7 @@ func TestLabStoresAzure(t *testing.T) {
 			}))
 			defer proxy.Close()
 			s, right := open(t, proxy.URL), strings.Repeat("r", size)
-			if _, err := s.Put(t.Context(), "a", strings.NewReader(right)); err == nil { // Azurite's code is a permanent one
-				t.Error("damaged bytes were accepted")
-			}
-			storagetest.Put(t, s, "a", []byte(right))
+			storagetest.Put(t, s, "a", []byte(right)) // the server refuses the damaged bytes, so they are sent again
 			if got := storagetest.Get(t, s, "a", 0); string(got) != right || !lost.Load() {
 				t.Errorf("%.10q is stored", got)
 			}
