@@ -151,9 +151,45 @@ func TestRestoreOfTheOutdatedName(t *testing.T) {
 etcdctl put changed later; etcdctl del deleted; requorum backup dcs
 kill $etcd; wait $etcd || true; rm -r one
 requorum restore default $flags --data-dir one >refused 2>&1 || echo refused: $?; cat refused; test ! -e one
-eval $(grep 'requorum restore dcs' refused) >shown
+eval $(grep '^ *requorum restore dcs' refused) >shown
 up one 2379
 eval $(grep -e --finish shown); values`).Exits(t, command.ExitOK, "refused: 14", "values: later.")
+}
+
+// A restore gives etcd a new ID. After the next loss, a person takes the name from the old runbook.
+func TestRestoreOfTheOutdatedNameAfterARestore(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, earlierSetUp(t)+`
+kill $etcd; wait $etcd || true; rm -r one
+requorum repair --yes; etcdctl put changed later; requorum backup dcs
+kill $(pgrep -x etcd); timeout 60 pidwait -x etcd || true
+requorum restore default $flags --data-dir new --plan 2>&1 || echo refused: $?`).
+		Exits(t, command.ExitOK, "refused: 14", "requorum restore dcs")
+}
+
+// The old job runs on another machine, so it can also be that of a twin. The restore goes on, and its offer works.
+func TestRestoreWarnsOfAJobOnAnotherMachine(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, earlierSetUp(t)+`
+kill $etcd; wait $etcd || true; rm -r one b; ip address add 10.9.0.1/32 dev lo
+own() { up one 2379 --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://10.9.0.1:2379; etcd=$!; }
+own; etcdctl put changed before; requorum backup new $flags
+etcdctl put changed later; unshare -u bash -ec "echo other >/proc/sys/kernel/hostname; requorum backup old $flags"
+kill $etcd; wait $etcd || true; rm -r one requorum.yaml
+requorum restore new $flags --data-dir one -q 2>warned; cat warned; rm -r one
+eval $(grep 'requorum restore old' warned); own; values`).
+		Exits(t, command.ExitOK, `cluster "old", which the machine "other" backs up`, "values: later.")
+}
+
+// A path that is no name is offered with its flag.
+func TestRestoreOffersANestedPath(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, earlierSetUp(t)+`
+etcdctl del deleted; requorum backup old $flags --path team/etcd
+kill $etcd; wait $etcd || true; rm -r one requorum.yaml
+requorum restore $flags --data-dir one 2>asked || true
+requorum restore $(grep team/etcd asked | cut -d : -f 1) $flags --data-dir one`).
+		Exits(t, command.ExitOK, "Restored 1 key")
 }
 
 // Two machines run an etcd from one template, and share a store. Neither has later writes of the other.
@@ -162,7 +198,8 @@ func TestRestoreIgnoresALookAlikeOfAnotherMachine(t *testing.T) {
 	inPrivate(t, earlierSetUp(t)+`
 etcdctl put changed later; unshare -u bash -ec "echo other >/proc/sys/kernel/hostname; requorum backup other $flags"
 kill $etcd; wait $etcd || true; rm -r one
-requorum restore --data-dir one`).Exits(t, command.ExitOK, "Restored 2 keys")
+requorum restore --data-dir one >shown 2>&1; cat shown; echo named: $(grep -c '"other"' shown)`).
+		Exits(t, command.ExitOK, "Restored 2 keys", "named: 0")
 }
 
 // A person goes back to the moment before a mistake. Only the job has the writes that came shortly before it.

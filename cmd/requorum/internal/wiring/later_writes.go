@@ -1,6 +1,7 @@
 package wiring
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/text/advice"
@@ -34,12 +36,14 @@ func FindLaterWrites(ctx context.Context, t *Target, f RestoreFlags) {
 	warnOfClosedQueue(ctx, t)
 
 	own, others := findStatesOfEtcd(ctx, t, openOtherPaths(ctx, t), ref.Moment)
-	latest := own.revision
-	for _, other := range others {
+	later := slices.DeleteFunc(others, func(s storedState) bool {
 		// An etcd that was emptied can have had a higher revision before.
-		if other.revision > latest && !other.time.Before(own.backup.Time) {
-			t.laterWrites, latest = &other, other.revision
-		}
+		return s.revision <= own.revision || s.time.Before(own.backup.Time)
+	})
+	if len(later) > 0 {
+		t.laterWrites = new(slices.MaxFunc(later, func(a, b storedState) int {
+			return cmp.Or(cmp.Compare(a.likeness, b.likeness), cmp.Compare(a.revision, b.revision))
+		}))
 	}
 }
 
@@ -85,14 +89,26 @@ func WarnOfLaterWrites(t *Target, restored int64, over restore.Request) {
 		t.Spell(useFile.Command))
 }
 
-// RefuseLaterWrites is [WarnOfLaterWrites] for a restore into a data dir, which asks nothing and has no rollback.
+// RefuseLaterWrites is [WarnOfLaterWrites] for a restore into a data dir, which asks nothing and has no rollback. It
+// only warns of a cluster that is just alike, because many installations from one template can share a store.
 func RefuseLaterWrites(t *Target, plan restore.Plan) error {
 	later, restored := t.laterWrites, plan.Source.Revision
 	if later == nil || later.revision <= restored {
 		return nil
 	}
 
-	useLater := later.offerRestore(t, plan).Keeping(fmt.Sprint("the writes up to revision ", later.revision))
+	useLater := later.offerRestore(t, plan)
+	if later.likeness == setup.Alike {
+		commands := useLater.String()
+		if useLater.Then != nil {
+			commands += "\n  " + useLater.Then.String()
+		}
+		fmt.Fprintf(t.Prose(t.Err), "warning: %s. If it is, restore that cluster instead, into an empty data "+
+			"dir:\n  %s\n", later.describe(restored), commands)
+		return nil
+	}
+
+	useLater = useLater.Keeping(fmt.Sprint("the writes up to revision ", later.revision))
 	useOwn := advice.Repeat(advice.At(strconv.FormatInt(restored, 10))).Losing(advice.WritesAfter(restored))
 	return agents.Refusal{What: later.describe(restored), Risk: "these writes are lost"}.Offering(useLater, useOwn)
 }
@@ -114,6 +130,10 @@ func (s storedState) offerRestore(t *Target, plan restore.Plan) advice.Choice {
 }
 
 func (s storedState) describe(restored int64) string {
+	if s.likeness == setup.Alike {
+		return fmt.Sprintf("cluster %q, which the machine %q backs up, has the same members, so it may be this etcd. Its "+
+			"writes reach revision %d, and this restore only %d", s.path, s.backup.Host, s.revision, restored)
+	}
 	return fmt.Sprintf("another job has stored later writes of this etcd, as cluster %q. They reach revision %d, and "+
 		"this restore only %d", s.path, s.revision, restored)
 }

@@ -225,10 +225,7 @@ func (env *Env) adoptOnlyCluster(ctx context.Context, f *SourceFlags) (name stri
 	}
 
 	f.Path = paths[0]
-	if last := path.Base(f.Path); config.IsName(last) {
-		name = last
-	}
-	return name, env.Flags.Set("path", f.Path) // for suggested commands
+	return nameIn(f.Path), env.Flags.Set("path", f.Path) // for suggested commands
 }
 
 // askWhichToRestore returns the error for a restore without a name, if the stores have several clusters. Two of them
@@ -241,10 +238,26 @@ func (env *Env) askWhichToRestore(ctx context.Context, f *SourceFlags) error {
 
 	var rows []string
 	for _, t := range all {
-		rows = append(rows, t.Cluster.Name+": "+describeLastBackup(ctx, t))
+		rows = append(rows, argumentsFor(t.Cluster.Path)+": "+describeLastBackup(ctx, t))
 	}
 	return cli.Usage("CLUSTER is missing: write one of these names after the command. If several are of your etcd, "+
 		"take the one with the newest backup from before the outage:\n  %s", strings.Join(rows, "\n  "))
+}
+
+// argumentsFor returns what a person writes to choose the backups under a path.
+func argumentsFor(stored string) string {
+	if config.IsName(stored) {
+		return stored
+	}
+	return fmt.Sprint(cmp.Or(nameIn(stored), config.DefaultCluster), " ", advice.Flag{Name: "--path", Value: stored})
+}
+
+// nameIn returns the last part of a path, or "" if that cannot be the name of a cluster.
+func nameIn(stored string) string {
+	if last := path.Base(stored); config.IsName(last) {
+		return last
+	}
+	return ""
 }
 
 func describeLastBackup(ctx context.Context, t *Target) string {

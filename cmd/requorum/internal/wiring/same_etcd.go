@@ -31,14 +31,38 @@ type storedState struct {
 	revision int64 // that of the backup, or of the last captured change after it
 	time     time.Time
 	ref      string // a value of --at that stays valid if more is stored
+
+	formerIDs []string       // see findFormerIDs
+	likeness  setup.Likeness // to the cluster that is restored; see findStatesOfEtcd
 }
 
-// isOfSameEtcd reports whether two states are known to be of one etcd. Installations from one template have the same
-// IDs, names and URLs, so two jobs that each have chosen a name must also run on one machine.
-func (s storedState) isOfSameEtcd(other storedState) bool {
-	isUnnamed := s.path == config.DefaultCluster || other.path == config.DefaultCluster
-	isOfOneMachine := s.backup.Host != "" && s.backup.Host == other.backup.Host
-	return setup.AreOfOneCluster(s.backup, other.backup) && (isUnnamed || isOfOneMachine)
+// compareWith returns how certain it is that this state is of the etcd of own, or of one that was restored from it. A
+// store has only one cluster without a name, so that one is not taken for a twin.
+func (s storedState) compareWith(own storedState) setup.Likeness {
+	backup := s.backup
+	if slices.Contains(s.formerIDs, own.backup.ClusterID) {
+		backup.ClusterID = own.backup.ClusterID
+	}
+
+	isUnnamed := s.path == config.DefaultCluster || own.path == config.DefaultCluster
+	if isUnnamed && setup.AreOfOneCluster(backup, own.backup) {
+		return setup.Same
+	}
+	return setup.CompareOrigins(backup, own.backup)
+}
+
+// findFormerIDs returns the IDs that the cluster of a line had before its restores.
+func findFormerIDs(lines []catalog.Line, id string) (former []string) {
+	byID := map[string]catalog.Line{}
+	for _, line := range lines {
+		byID[line.Line] = line
+	}
+
+	for line := byID[id]; line.Source == catalog.LineRestore && len(former) < len(lines); {
+		line = byID[line.Parent]
+		former = append(former, line.ClusterID)
+	}
+	return former
 }
 
 // openOtherPaths returns the clusters in the stores of t that its configuration lacks. The cluster default comes first,
@@ -75,8 +99,8 @@ func openPath(stores []repository.Named, path string) *repository.Repository {
 	return repo
 }
 
-// findStatesOfEtcd returns the newest state of t, and those of the repositories that have the same etcd. Unless until
-// is zero, the states are those at that moment. A repository that cannot be read in time is left out.
+// findStatesOfEtcd returns the newest state of t, and those of the repositories that may have the same etcd. Unless
+// until is zero, the states are those at that moment. A repository that is not read in time is left out.
 func findStatesOfEtcd(ctx context.Context, t *Target, repos []*repository.Repository,
 	until time.Time) (own storedState, others []storedState) {
 	if len(repos) == 0 {
@@ -98,12 +122,13 @@ func findStatesOfEtcd(ctx context.Context, t *Target, repos []*repository.Reposi
 	for i, repo := range repos {
 		reading.Go(func() error {
 			others[i], _ = findNewest(ctx, repo, until) // the zero value is of no etcd
+			others[i].likeness = others[i].compareWith(own)
 			return nil
 		})
 	}
 	_ = reading.Wait() // no function returns an error
 
-	return own, slices.DeleteFunc(others, func(s storedState) bool { return !s.isOfSameEtcd(own) })
+	return own, slices.DeleteFunc(others, func(s storedState) bool { return s.likeness == setup.Unlike })
 }
 
 // findNewest returns the newest state, or that at a moment unless until is zero.
@@ -124,7 +149,7 @@ func findNewest(ctx context.Context, repo *repository.Repository, until time.Tim
 	}
 
 	newest := storedState{path: repo.Cluster(), backup: backup, revision: found.Revision, time: backup.Time,
-		ref: backup.ID}
+		ref: backup.ID, formerIDs: findFormerIDs(finder.Lines, found.Line)}
 	for _, stream := range finder.Captured(ctx, found.Revision).OfLine(found.Line, finder.Snaps) {
 		for _, object := range stream.Objects {
 			// A revision would be searched for in the history that a restore begins, so a moment names the state.

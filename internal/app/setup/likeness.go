@@ -1,0 +1,66 @@
+package setup
+
+import (
+	"net"
+	"net/url"
+	"slices"
+
+	"github.com/requorum/requorum/internal/sys/loopback"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// Likeness is what two backups show about being of one etcd. Later values are more certain of it.
+type Likeness int
+
+const (
+	Unlike Likeness = iota
+	// Alike backups have the same IDs, names and URLs. So have two installations from one template.
+	Alike
+	// Same backups are alike, and one machine has taken them at one address.
+	Same
+)
+
+// CompareOrigins returns the likeness of two backups.
+func CompareOrigins(a, b catalog.Manifest) Likeness {
+	if !AreOfOneCluster(a, b) {
+		return Unlike
+	}
+
+	isOfOneMachine := a.Host != "" && a.Host == b.Host
+	hasAddress := slices.ContainsFunc(a.Members, hasOwnAddress)
+	portA, portB := localPortOf(a), localPortOf(b)
+	areLocal := portA != "" && portB != ""
+	hasOneEndpoint := endpointOf(a) == endpointOf(b) || areLocal && portA == portB
+
+	switch {
+	case isOfOneMachine && (hasAddress || hasOneEndpoint):
+		return Same
+	case !isOfOneMachine && !hasAddress && areLocal: // each machine has its own localhost
+		return Unlike
+	}
+	return Alike
+}
+
+// hasOwnAddress reports whether a member advertises an address other than localhost or 0.0.0.0, which any etcd can have.
+func hasOwnAddress(m catalog.Member) bool {
+	return slices.ContainsFunc(m.ClientURLs, func(raw string) bool {
+		u, err := url.Parse(raw)
+		return err == nil && !loopback.Host(u.Hostname()) && !net.ParseIP(u.Hostname()).IsUnspecified()
+	})
+}
+
+func endpointOf(m catalog.Manifest) string {
+	if m.Member == nil {
+		return ""
+	}
+	return m.Member.Endpoint
+}
+
+// localPortOf returns the port of a backup's endpoint, or "" unless that is on the machine that took the backup.
+func localPortOf(m catalog.Manifest) string {
+	u, err := url.Parse(endpointOf(m))
+	if err != nil || !loopback.Host(u.Hostname()) {
+		return ""
+	}
+	return u.Port()
+}
