@@ -181,6 +181,20 @@ eval $(grep 'requorum restore old' warned); own; values`).
 		Exits(t, command.ExitOK, `cluster "old", which the machine "other" backs up`, "values: later.")
 }
 
+// Other refusals offer the newest backup by its ID. Such a call is not refused again, but it warns.
+func TestRestoreOfTheNewestBackupWarnsOfLaterWrites(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, earlierSetUp(t)+`
+ids() { grep -o 'backup b[a-z0-9]*' | cut -d ' ' -f 2; }
+older=$(requorum backup dcs | ids); etcdctl put changed between; newest=$(requorum backup dcs | ids)
+etcdctl put changed later; etcdctl del deleted; requorum backup old $flags
+kill $etcd; wait $etcd || true; rm -r one
+requorum restore dcs --data-dir two --at $older 2>warned; echo older: $(grep -c 'has stored later writes' warned)
+requorum restore dcs $flags --data-dir one --at $newest 2>warned; cat warned; rm -r one
+grep -e '^ *requorum export' -e --from warned | sed '/export/s/$/ --spool-dir s --allow-tmpfs-spool/' | bash -e
+up one 2379; values`).Exits(t, command.ExitOK, "older: 0", "has stored later writes", "values: later.")
+}
+
 // A path that is no name is offered with its flag.
 func TestRestoreOffersANestedPath(t *testing.T) {
 	t.Parallel()

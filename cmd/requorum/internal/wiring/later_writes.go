@@ -17,16 +17,18 @@ import (
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // This file keeps a restore from silently ignoring later writes: those that another job has stored of the same etcd,
 // and those in a queue that this user cannot read.
 
-// FindLaterWrites prepares [WarnOfLaterWrites] and [RefuseLaterWrites], if the flags ask for the newest state or a
-// moment. It must precede a restore, which begins a new history.
+// FindLaterWrites prepares [WarnOfLaterWrites] and [RefuseLaterWrites], if the flags ask for the newest state, the
+// newest backup or a moment. It must precede a restore, which begins a new history.
 func FindLaterWrites(ctx context.Context, t *Target, f RestoreFlags) {
 	ref, _ := state.ParseRef(f.At, cli.Now()) // what it cannot read has no moment
-	namesPoint := f.At != "" && ref.Moment.IsZero()
+	namesBackup := catalog.CheckID(catalog.KindBackup, f.At) == nil
+	namesPoint := f.At != "" && ref.Moment.IsZero() && !namesBackup
 	if namesPoint || f.Before != "" || strings.HasPrefix(f.From, "file:") || f.As != "" {
 		return
 	}
@@ -36,6 +38,10 @@ func FindLaterWrites(ctx context.Context, t *Target, f RestoreFlags) {
 	warnOfClosedQueue(ctx, t)
 
 	own, others := findStatesOfEtcd(ctx, t, openOtherPaths(ctx, t), ref.Moment)
+	if namesBackup && f.At != own.backup.ID {
+		return
+	}
+
 	later := slices.DeleteFunc(others, func(s storedState) bool {
 		// An etcd that was emptied can have had a higher revision before.
 		return s.revision <= own.revision || s.time.Before(own.backup.Time)
@@ -44,6 +50,7 @@ func FindLaterWrites(ctx context.Context, t *Target, f RestoreFlags) {
 		t.laterWrites = new(slices.MaxFunc(later, func(a, b storedState) int {
 			return cmp.Or(cmp.Compare(a.likeness, b.likeness), cmp.Compare(a.revision, b.revision))
 		}))
+		t.namesBackup = namesBackup
 	}
 }
 
@@ -90,7 +97,8 @@ func WarnOfLaterWrites(t *Target, restored int64, over restore.Request) {
 }
 
 // RefuseLaterWrites is [WarnOfLaterWrites] for a restore into a data dir, which asks nothing and has no rollback. It
-// only warns of a cluster that is just alike, because many installations from one template can share a store.
+// only warns of a cluster that is just alike, because many installations from one template can share a store, and if a
+// person has named the backup.
 func RefuseLaterWrites(t *Target, plan restore.Plan) error {
 	later, restored := t.laterWrites, plan.Source.Revision
 	if later == nil || later.revision <= restored {
@@ -98,13 +106,13 @@ func RefuseLaterWrites(t *Target, plan restore.Plan) error {
 	}
 
 	useLater := later.offerRestore(t, plan)
-	if later.likeness == setup.Alike {
+	if later.likeness == setup.Alike || t.namesBackup {
 		commands := useLater.String()
 		if useLater.Then != nil {
 			commands += "\n  " + useLater.Then.String()
 		}
-		fmt.Fprintf(t.Prose(t.Err), "warning: %s. If it is, restore that cluster instead, into an empty data "+
-			"dir:\n  %s\n", later.describe(restored), commands)
+		fmt.Fprintf(t.Prose(t.Err), "warning: %s. To restore those writes instead, empty the data dir, and run:\n  %s\n",
+			later.describe(restored), commands)
 		return nil
 	}
 
@@ -115,7 +123,7 @@ func RefuseLaterWrites(t *Target, plan restore.Plan) error {
 
 // offerRestore returns the present call for this state. Flags can name its cluster; a configuration needs a file.
 func (s storedState) offerRestore(t *Target, plan restore.Plan) advice.Choice {
-	isChosenByName := t.IsByFlags() && t.Cluster.Path == t.Cluster.Name && config.IsName(s.path)
+	isChosenByName := t.IsByFlags() && t.Cluster.Path == t.Cluster.Name && config.IsName(s.path) && !t.namesBackup
 	if renamed, ok := t.RepeatWithOtherCluster(t.Cluster.Name, s.path); ok && isChosenByName {
 		return renamed
 	}
