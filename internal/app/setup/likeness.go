@@ -41,7 +41,7 @@ func CompareOrigins(a, b catalog.Manifest) Likeness {
 	return Alike
 }
 
-// hasOwnAddress reports whether a member advertises an address other than localhost or 0.0.0.0, which any etcd can have.
+// hasOwnAddress reports whether a member advertises more than localhost or 0.0.0.0, which any etcd can have.
 func hasOwnAddress(m catalog.Member) bool {
 	return slices.ContainsFunc(m.ClientURLs, func(raw string) bool {
 		u, err := url.Parse(raw)
