@@ -81,13 +81,15 @@ sleep 1; requorum backup dcs; problems stopped`).
 }
 
 // earlierSetUp begins a script with a backup by flags, and init after it. captured waits until the changes of a cluster
-// are stored up to a revision.
+// are stored up to a revision. follow runs the export and the restore that a message offers.
 func earlierSetUp(t *testing.T) string {
 	t.Helper()
 	return storeFlags + `
 PATH=$PATH:` + filepath.Dir(etcdtest.Binary(t, "etcdctl", etcdtest.Latest)) + `
 captured() { for i in $(seq 600); do find b/$1 -name "*000$2-*" | grep -q changes && return; sleep .1; done; false; }
 serve() { requorum serve "$@" 2>served & for i in $(seq 600); do grep -q 'captured' served && break; sleep .1; done; }
+follow() { grep -e '^ *requorum export' -e '^ *requorum restore.*--from' $1 | sed "/export/s/$/ $spool/" | bash -e; }
+spool='--spool-dir s --allow-tmpfs-spool'
 values() { echo values: $(etcdctl get --prefix '' --print-value-only).; }
 up one 2379; etcd=$!
 etcdctl put changed before; etcdctl put deleted before; requorum backup $flags; $init
@@ -177,8 +179,8 @@ own; etcdctl put changed before; requorum backup new $flags
 etcdctl put changed later; unshare -u bash -ec "echo other >/proc/sys/kernel/hostname; requorum backup old $flags"
 kill $etcd; wait $etcd || true; rm -r one requorum.yaml
 requorum restore new $flags --data-dir one -q 2>warned; cat warned; rm -r one
-eval $(grep 'requorum restore old' warned); own; values`).
-		Exits(t, command.ExitOK, `cluster "old", which the machine "other" backs up`, "values: later.")
+follow warned; own; values`).Exits(t, command.ExitOK, `cluster "old", which the machine "other" backs up`,
+		"Then delete revision-3.db, which is not encrypted.", "values: later.")
 }
 
 // Other refusals offer the newest backup by its ID. Such a call is not refused again, but it warns.
@@ -191,8 +193,34 @@ etcdctl put changed later; etcdctl del deleted; requorum backup old $flags
 kill $etcd; wait $etcd || true; rm -r one
 requorum restore dcs --data-dir two --at $older 2>warned; echo older: $(grep -c 'has stored later writes' warned)
 requorum restore dcs $flags --data-dir one --at $newest 2>warned; cat warned; rm -r one
-grep -e '^ *requorum export' -e --from warned | sed '/export/s/$/ --spool-dir s --allow-tmpfs-spool/' | bash -e
-up one 2379; values`).Exits(t, command.ExitOK, "older: 0", "has stored later writes", "values: later.")
+follow warned; up one 2379; values`).Exits(t, command.ExitOK, "older: 0", "has stored later writes", "values: later.")
+}
+
+// The configuration signs and encrypts, and the old job does neither. It goes on after each restore. The offer works at
+// both losses, although the first restore has no record under the name of that job.
+func TestRestoreOffersTheLaterWritesOfAJobTwice(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, earlierSetUp(t)+`
+rm -r b requorum.*; requorum init dcs $flags --encrypt
+for value in second third; do
+	requorum backup dcs; etcdctl put changed $value; etcdctl del deleted
+	mkdir -p cron; (cd cron; requorum backup old --store ../b $spool)
+	kill $etcd; wait $etcd || true; rm -r one
+	requorum restore dcs $flags --identity-file requorum.key --data-dir one 2>refused || echo refused: $?; cat refused
+	follow refused >shown; up one 2379; etcd=$!
+	eval $(grep -e --finish shown); values
+done`).Exits(t, command.ExitOK, "refused: 14", "values: second.", "values: third.")
+}
+
+// The ID of the old job's backup means nothing to the configured cluster, so the offer leaves it out.
+func TestRestoreOfAnOutdatedBackupOffersTheConfiguredName(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, earlierSetUp(t)+`
+id=$(requorum backup $flags | grep -o 'backup b[a-z0-9]*' | cut -d ' ' -f 2)
+etcdctl put changed later; etcdctl del deleted; requorum backup dcs
+kill $etcd; wait $etcd || true; rm -r one
+requorum restore default $flags --data-dir one --at $id 2>warned; cat warned; rm -r one
+eval $(grep '^ *requorum restore dcs' warned); up one 2379; values`).Exits(t, command.ExitOK, "values: later.")
 }
 
 // A path that is no name is offered with its flag.

@@ -3,6 +3,7 @@ package config
 import (
 	"os"
 	"path/filepath"
+	"reflect"
 	"syscall"
 	"testing"
 )
@@ -45,5 +46,13 @@ func TestSpoolOfOrdinaryUser(t *testing.T) {
 		if c.SpoolDir != want {
 			t.Errorf("the spool is %s, want %s, for:\n%s", c.SpoolDir, want, text)
 		}
+	}
+}
+
+// A struct tag cannot name the constant.
+func TestSystemSpoolIsTheDefault(t *testing.T) {
+	field, _ := reflect.TypeFor[Config]().FieldByName("SpoolDir")
+	if got := field.Tag.Get("default"); got != SystemSpool {
+		t.Errorf("spool_dir has the default %s, want %s", got, SystemSpool)
 	}
 }

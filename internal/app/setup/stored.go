@@ -129,13 +129,23 @@ func usesStore(cfg *config.Config, st *config.Store, path string) bool {
 
 // StoredPaths returns the paths of all clusters in the stores of a cluster. With an error, there can be more.
 func StoredPaths(ctx context.Context, cfg *config.Config, cl *config.Cluster) (paths []string, unlisted error) {
+	var stores []storage.Store
 	for _, name := range cl.Stores {
-		s, err := cfg.Stores[name].OpenRetrying(ctx)
-		if err != nil {
+		if s, err := cfg.Stores[name].OpenRetrying(ctx); err != nil {
 			unlisted = errors.Join(unlisted, err)
-			continue
+		} else {
+			stores = append(stores, s)
 		}
-		found, err := PathsIn(ctx, s)
+	}
+
+	paths, err := PathsIn(ctx, stores...)
+	return paths, errors.Join(unlisted, err)
+}
+
+// PathsIn is [StoredPaths] for stores that are open.
+func PathsIn(ctx context.Context, stores ...storage.Store) (paths []string, unlisted error) {
+	for _, s := range stores {
+		found, err := listPaths(ctx, s)
 		paths, unlisted = append(paths, found...), errors.Join(unlisted, err)
 	}
 
@@ -152,8 +162,8 @@ const (
 	maxForeign = 1000 // objects in a row
 )
 
-// PathsIn returns the paths of all clusters in a store.
-func PathsIn(ctx context.Context, s storage.Store) (paths []string, _ error) {
+// listPaths returns the paths of all clusters in a store.
+func listPaths(ctx context.Context, s storage.Store) (paths []string, _ error) {
 	after := ""
 	for range maxPaths {
 		path, err := findNextPath(ctx, s, after)

@@ -82,9 +82,9 @@ func (a *App) RepeatWithCluster(cmd *cobra.Command, name string) advice.Choice {
 	return advice.Paste(named.Repeat(nil))
 }
 
-// RepeatWithOtherCluster returns the choice to repeat the present call with one name in the place of another. ok is
-// false unless exactly one word of the call is the old name.
-func (a *App) RepeatWithOtherCluster(old, name string) (_ advice.Choice, ok bool) {
+// RepeatWithOtherCluster returns the choice to repeat the present call with one name in the place of another, and
+// without the dropped flags. ok is false unless exactly one word of the call is the old name.
+func (a *App) RepeatWithOtherCluster(old, name string, dropped ...string) (_ advice.Choice, ok bool) {
 	at := slices.Index(a.Args, old)
 	if at < 0 || slices.Contains(a.Args[at+1:], old) || !slices.Contains(a.Flags.Args(), old) {
 		return advice.Choice{}, false
@@ -92,7 +92,7 @@ func (a *App) RepeatWithOtherCluster(old, name string) (_ advice.Choice, ok bool
 
 	renamed := a.call
 	renamed.Args = slices.Replace(slices.Clone(a.Args), at, at+1, name)
-	return advice.Paste(renamed.Repeat(nil)), true
+	return advice.Paste(renamed.Repeat(nil, dropped...)), true
 }
 
 // onlyCluster returns the name of the only configured cluster, or "".

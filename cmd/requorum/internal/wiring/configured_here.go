@@ -50,12 +50,15 @@ func UseConfiguredQueue(ctx context.Context, t *Target) {
 		return
 	}
 
-	queue := changes.QueueIn(t.Spool().Dir, t.Cluster.Name)
-	if configured := ConfiguredHere(t); configured != nil {
-		queue = QueueOf(configured)
-	}
-
-	if queue.HasChanges(ctx) {
+	if queue := queueOfService(t, t.Spool().Dir); queue.HasChanges(ctx) {
 		t.configuredQueue = queue
 	}
+}
+
+// queueOfService returns the queue of [ConfiguredHere], or else the one in a spool that the service probably has.
+func queueOfService(t *Target, likelySpool string) changes.Queue {
+	if configured := ConfiguredHere(t); configured != nil {
+		return QueueOf(configured)
+	}
+	return changes.QueueIn(likelySpool, t.Cluster.Name)
 }

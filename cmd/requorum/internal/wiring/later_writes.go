@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
+	"sync"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
@@ -27,55 +27,59 @@ import (
 // newest backup or a moment. It must precede a restore, which begins a new history.
 func FindLaterWrites(ctx context.Context, t *Target, f RestoreFlags) {
 	ref, _ := state.ParseRef(f.At, cli.Now()) // what it cannot read has no moment
-	namesBackup := catalog.CheckID(catalog.KindBackup, f.At) == nil
-	namesPoint := f.At != "" && ref.Moment.IsZero() && !namesBackup
+	namesPoint := f.At != "" && ref.Moment.IsZero() && !isBackupID(f.At)
 	if namesPoint || f.Before != "" || strings.HasPrefix(f.From, "file:") || f.As != "" {
 		return
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, searchWait)
 	defer cancel()
-	warnOfClosedQueue(ctx, t)
 
-	own, others := findStatesOfEtcd(ctx, t, openOtherPaths(ctx, t), ref.Moment)
-	if namesBackup && f.At != own.backup.ID {
+	// Most restores do not need the state of t, so it is read at the first use.
+	findOwn := sync.OnceValue(func() storedState { return findOwnState(ctx, t, ref.Moment) })
+	if isBackupID(f.At) && f.At != findOwn().backup.ID {
 		return
 	}
 
+	if queue := findClosedQueue(t); queue != "" && findOwn().isOfServiceHere() {
+		fmt.Fprintf(t.Prose(t.Err), "warning: you may not read %s, where the service keeps the writes that it could not "+
+			"store. If the store was unreachable before the outage, restore as root, or those writes are missing.\n", queue)
+	}
+
+	if repos := openOtherPaths(ctx, t); len(repos) > 0 {
+		t.laterWrites = chooseLater(findOwn(), findStatesLike(ctx, findOwn(), repos, ref.Moment))
+	}
+}
+
+func isBackupID(at string) bool { return catalog.CheckID(catalog.KindBackup, at) == nil }
+
+// chooseLater returns the state after own that is most certainly of its etcd, and of these the latest. It returns nil if
+// there is none.
+func chooseLater(own storedState, others []storedState) *storedState {
 	later := slices.DeleteFunc(others, func(s storedState) bool {
 		// An etcd that was emptied can have had a higher revision before.
 		return s.revision <= own.revision || s.time.Before(own.backup.Time)
 	})
-	if len(later) > 0 {
-		t.laterWrites = new(slices.MaxFunc(later, func(a, b storedState) int {
-			return cmp.Or(cmp.Compare(a.likeness, b.likeness), cmp.Compare(a.revision, b.revision))
-		}))
-		t.namesBackup = namesBackup
+	if len(later) == 0 {
+		return nil
 	}
+
+	return new(slices.MaxFunc(later, func(a, b storedState) int {
+		return cmp.Or(cmp.Compare(a.likeness, b.likeness), cmp.Compare(a.revision, b.revision))
+	}))
 }
 
-// warnOfClosedQueue warns a call by flags, also with --quiet, if this machine has taken the backups, and this user
-// cannot look into the queue of its service. It is no refusal, because the queue is usually empty, and it is kept.
-func warnOfClosedQueue(ctx context.Context, t *Target) {
-	queue := changes.QueueIn(config.SystemSpool, t.Cluster.Name)
-	if configured := ConfiguredHere(t); configured != nil {
-		queue = QueueOf(configured)
-	}
-	if !t.IsByFlags() || !queue.IsClosed() {
-		return
+// findClosedQueue returns the queue of this machine's service if a call by flags may not look into it, and else "".
+// That is no reason to refuse, because the queue is usually empty, and it is kept.
+func findClosedQueue(t *Target) changes.Queue {
+	if !t.IsByFlags() {
+		return ""
 	}
 
-	repo, err := t.Repository(ctx)
-	if err != nil {
-		return
+	if queue := queueOfService(t, config.SystemSpool); queue.IsClosed() {
+		return queue
 	}
-	newest, err := findNewest(ctx, repo, time.Time{})
-	if err != nil || !newest.backup.IsFromConfiguration() || newest.backup.Host != Hostname() {
-		return
-	}
-
-	fmt.Fprintf(t.Prose(t.Err), "warning: you may not read %s, where the service keeps the writes that it could not "+
-		"store. If the store was unreachable before the outage, restore as root, or those writes are missing.\n", queue)
+	return ""
 }
 
 // WarnOfLaterWrites warns, also with --quiet, if another cluster in the stores has writes of this etcd after the
@@ -91,9 +95,7 @@ func WarnOfLaterWrites(t *Target, restored int64, over restore.Request) {
 		useFile = useFile.With(advice.Flag{Name: "--replace-healthy", Value: t.Cluster.Name})
 	}
 
-	fmt.Fprintf(t.Prose(t.Err), "warning: %s. To restore the later state instead, run these commands. Then delete "+
-		"the file, which is not encrypted.\n  %s\n  %s\n", later.describe(restored), later.export(t),
-		t.Spell(useFile.Command))
+	later.warn(t, restored, "run", later.offerFile(t, t.Spell(useFile.Command)))
 }
 
 // RefuseLaterWrites is [WarnOfLaterWrites] for a restore into a data dir, which asks nothing and has no rollback. It
@@ -106,13 +108,8 @@ func RefuseLaterWrites(t *Target, plan restore.Plan) error {
 	}
 
 	useLater := later.offerRestore(t, plan)
-	if later.likeness == setup.Alike || t.namesBackup {
-		commands := useLater.String()
-		if useLater.Then != nil {
-			commands += "\n  " + useLater.Then.String()
-		}
-		fmt.Fprintf(t.Prose(t.Err), "warning: %s. To restore those writes instead, empty the data dir, and run:\n  %s\n",
-			later.describe(restored), commands)
+	if later.likeness == setup.Alike || isBackupID(plan.Request.At) {
+		later.warn(t, restored, "empty the data dir, and run", useLater)
 		return nil
 	}
 
@@ -121,19 +118,42 @@ func RefuseLaterWrites(t *Target, plan restore.Plan) error {
 	return agents.Refusal{What: later.describe(restored), Risk: "these writes are lost"}.Offering(useLater, useOwn)
 }
 
-// offerRestore returns the present call for this state. Flags can name its cluster; a configuration needs a file.
+// warn prints a warning with the commands of a choice, and what the person does before them.
+func (s storedState) warn(t *Target, restored int64, action string, useLater advice.Choice) {
+	text := fmt.Sprintf("warning: %s. To restore the later state instead, %s:\n  %s\n", s.describe(restored), action,
+		useLater)
+	if useLater.Then != nil {
+		text += fmt.Sprintf("  %s\nThen delete %s, which is not encrypted.\n", useLater.Then, s.file())
+	}
+	fmt.Fprint(t.Prose(t.Err), text)
+}
+
+// offerRestore returns the present call for this state.
+//
+// The restore is recorded under the name in the call, and a service takes one without a record for a fault. So a call
+// by flags changes to the name of a configured cluster. Any other job's state comes as a file, because that job need
+// not fit the signers, the stores or the recorded history of this call.
 func (s storedState) offerRestore(t *Target, plan restore.Plan) advice.Choice {
-	isChosenByName := t.IsByFlags() && t.Cluster.Path == t.Cluster.Name && config.IsName(s.path) && !t.namesBackup
-	if renamed, ok := t.RepeatWithOtherCluster(t.Cluster.Name, s.path); ok && isChosenByName {
+	var dropped []string
+	if isBackupID(plan.Request.At) {
+		dropped = []string{"at"}
+	}
+
+	isChosenByName := t.IsByFlags() && t.Cluster.Path == t.Cluster.Name && config.IsName(s.path)
+	renamed, canRename := t.RepeatWithOtherCluster(t.Cluster.Name, s.path, dropped...)
+	if canRename && isChosenByName && s.backup.IsFromConfiguration() {
 		return renamed
 	}
 
 	// A snapshot file does not show the version of etcd.
 	ofFile := []advice.Flag{advice.From("file:" + s.file()), {Name: "--target-version", Value: plan.TargetVersion}}
-	useFile := advice.Paste(t.Repeat(ofFile, "at"))
+	return s.offerFile(t, t.Repeat(ofFile, "at"))
+}
 
+// offerFile returns the choice to export this state, and then to run a command that restores the file.
+func (s storedState) offerFile(t *Target, restoreFile string) advice.Choice {
 	export := advice.Paste(s.export(t).String()).Noting("writes a file that is not encrypted; delete it after the restore")
-	export.Then = &useFile
+	export.Then = new(advice.Paste(restoreFile))
 	return export
 }
 
@@ -151,12 +171,8 @@ func (s storedState) file() string { return fmt.Sprintf("revision-%d.db", s.revi
 
 // export returns the command that writes the state to a file.
 func (s storedState) export(t *Target) advice.Choice {
-	command := advice.Run("export", s.path)
-	if !config.IsName(s.path) {
-		command = advice.Run("export", s.backup.Cluster).With(advice.Each("--path", s.path)...)
-	}
-
-	command = command.With(advice.At(s.ref)).With(advice.Each("-f", s.file())...)
+	name, flags := argumentsFor(s.path)
+	command := advice.Run("export", name).With(flags...).With(advice.At(s.ref)).With(advice.Each("-f", s.file())...)
 	for _, name := range t.Cluster.Stores {
 		command = command.With(advice.Each("--store", t.Config.Stores[name].URL())...)
 	}

@@ -238,18 +238,22 @@ func (env *Env) askWhichToRestore(ctx context.Context, f *SourceFlags) error {
 
 	var rows []string
 	for _, t := range all {
-		rows = append(rows, argumentsFor(t.Cluster.Path)+": "+describeLastBackup(ctx, t))
+		arguments, flags := argumentsFor(t.Cluster.Path)
+		for _, flag := range flags {
+			arguments += " " + flag.String()
+		}
+		rows = append(rows, arguments+": "+describeLastBackup(ctx, t))
 	}
 	return cli.Usage("CLUSTER is missing: write one of these names after the command. If several are of your etcd, "+
 		"take the one with the newest backup from before the outage:\n  %s", strings.Join(rows, "\n  "))
 }
 
-// argumentsFor returns what a person writes to choose the backups under a path.
-func argumentsFor(stored string) string {
+// argumentsFor returns the name and the flags that choose the backups under a path.
+func argumentsFor(stored string) (name string, flags []advice.Flag) {
 	if config.IsName(stored) {
-		return stored
+		return stored, nil
 	}
-	return fmt.Sprint(cmp.Or(nameIn(stored), config.DefaultCluster), " ", advice.Flag{Name: "--path", Value: stored})
+	return cmp.Or(nameIn(stored), config.DefaultCluster), advice.Each("--path", stored)
 }
 
 // nameIn returns the last part of a path, or "" if that cannot be the name of a cluster.

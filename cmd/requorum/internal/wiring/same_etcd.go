@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -33,7 +34,12 @@ type storedState struct {
 	ref      string // a value of --at that stays valid if more is stored
 
 	formerIDs []string       // see findFormerIDs
-	likeness  setup.Likeness // to the cluster that is restored; see findStatesOfEtcd
+	likeness  setup.Likeness // to the cluster that is restored; see findStatesLike
+}
+
+// isOfServiceHere reports whether a configured job of this machine has taken the backup.
+func (s storedState) isOfServiceHere() bool {
+	return s.backup.IsFromConfiguration() && s.backup.Host == Hostname()
 }
 
 // compareWith returns how certain it is that this state is of the etcd of own, or of one that was restored from it. A
@@ -73,15 +79,14 @@ func openOtherPaths(ctx context.Context, t *Target) (repos []*repository.Reposit
 		return nil // the command reports what is wrong with the stores
 	}
 
-	var paths []string
+	var stores []storage.Store
 	for _, s := range own.Stores {
-		found, _ := setup.PathsIn(ctx, s.Store) // credentials may list only the path of their own cluster
-		paths = append(paths, found...)
+		stores = append(stores, s.Store)
 	}
-	slices.Sort(paths)
+	paths, _ := setup.PathsIn(ctx, stores...) // credentials may list only the path of their own cluster
 
-	repos = append(repos, UnnamedRepository(ctx, t))
-	for _, path := range slices.Compact(paths) {
+	repos = append(repos, openUnnamed(ctx, t, own.Stores))
+	for _, path := range paths {
 		if path != config.DefaultCluster && !isConfiguredPath(t, path) {
 			repos = append(repos, openPath(own.Stores, path))
 		}
@@ -99,40 +104,39 @@ func openPath(stores []repository.Named, path string) *repository.Repository {
 	return repo
 }
 
-// findStatesOfEtcd returns the newest state of t, and those of the repositories that may have the same etcd. Unless
-// until is zero, the states are those at that moment. A repository that is not read in time is left out.
-func findStatesOfEtcd(ctx context.Context, t *Target, repos []*repository.Repository,
-	until time.Time) (own storedState, others []storedState) {
-	if len(repos) == 0 {
-		return own, nil
-	}
-
+// findOwnState is [findNewest] for t.
+func findOwnState(ctx context.Context, t *Target, until time.Time) storedState {
 	repo, err := t.Repository(ctx)
 	if err != nil {
-		return own, nil
+		return storedState{} // the command reports what is wrong with the stores
 	}
-	if own, err = findNewest(ctx, repo, until); err != nil {
-		return own, nil
-	}
-	own.path = t.Cluster.Path
 
-	others = make([]storedState, len(repos))
+	own := findNewest(ctx, repo, until)
+	own.path = t.Cluster.Path
+	return own
+}
+
+// findStatesLike is [findNewest] for those repositories that may have the etcd of own.
+func findStatesLike(ctx context.Context, own storedState, repos []*repository.Repository,
+	until time.Time) []storedState {
+	states := make([]storedState, len(repos))
 	var reading errgroup.Group
 	reading.SetLimit(searchAtOnce)
 	for i, repo := range repos {
 		reading.Go(func() error {
-			others[i], _ = findNewest(ctx, repo, until) // the zero value is of no etcd
-			others[i].likeness = others[i].compareWith(own)
+			states[i] = findNewest(ctx, repo, until)
+			states[i].likeness = states[i].compareWith(own)
 			return nil
 		})
 	}
 	_ = reading.Wait() // no function returns an error
 
-	return own, slices.DeleteFunc(others, func(s storedState) bool { return s.likeness == setup.Unlike })
+	return slices.DeleteFunc(states, func(s storedState) bool { return s.likeness == setup.Unlike })
 }
 
-// findNewest returns the newest state, or that at a moment unless until is zero.
-func findNewest(ctx context.Context, repo *repository.Repository, until time.Time) (storedState, error) {
+// findNewest returns the newest state, or that at a moment unless until is zero. If that is not known in time, it
+// returns the zero value, which is of no etcd.
+func findNewest(ctx context.Context, repo *repository.Repository, until time.Time) storedState {
 	ref := "latest"
 	if !until.IsZero() {
 		ref = until.Format(time.RFC3339Nano)
@@ -141,11 +145,11 @@ func findNewest(ctx context.Context, repo *repository.Repository, until time.Tim
 	finder := state.Load(ctx, repo, cli.Now())
 	found, _, err := catalog.Find(finder.Lines, finder.Snaps, ref, finder.Now)
 	if err != nil {
-		return storedState{}, err
+		return storedState{}
 	}
 	backup, err := repo.Manifest(ctx, found)
 	if err != nil {
-		return storedState{}, err
+		return storedState{}
 	}
 
 	newest := storedState{path: repo.Cluster(), backup: backup, revision: found.Revision, time: backup.Time,
@@ -161,5 +165,5 @@ func findNewest(ctx context.Context, repo *repository.Repository, until time.Tim
 			}
 		}
 	}
-	return newest, nil
+	return newest
 }

@@ -47,7 +47,6 @@ type Target struct {
 	Brief        *summary.Writer    // see Narrate; nil for other commands, and with -v
 
 	laterWrites     *storedState  // see FindLaterWrites
-	namesBackup     bool          // whether the restore with laterWrites has the ID of a backup
 	configuredQueue changes.Queue // see UseConfiguredQueue
 }
 

@@ -16,17 +16,20 @@ import (
 // UnnamedRepository returns the backups of the cluster default in the stores of t. It returns nil if the configuration
 // has them as a cluster of its own, or if no store is known to have any.
 func UnnamedRepository(ctx context.Context, t *Target) *repository.Repository {
-	if isConfiguredPath(t, config.DefaultCluster) {
-		return nil
-	}
-
 	own, err := t.RepositoryOptions(ctx)
+	if err != nil {
+		return nil // the command reports what is wrong with the stores
+	}
+	return openUnnamed(ctx, t, own.Stores)
+}
+
+// openUnnamed is [UnnamedRepository] for stores that are open.
+func openUnnamed(ctx context.Context, t *Target, stores []repository.Named) *repository.Repository {
 	hasUnnamed := func(s repository.Named) bool { return hasObject(ctx, s.Store, config.DefaultCluster+"/") }
-	if err != nil || !slices.ContainsFunc(own.Stores, hasUnnamed) {
+	if isConfiguredPath(t, config.DefaultCluster) || !slices.ContainsFunc(stores, hasUnnamed) {
 		return nil
 	}
-
-	return openPath(own.Stores, config.DefaultCluster)
+	return openPath(stores, config.DefaultCluster)
 }
 
 // hasObject reports whether a store is known to have an object with a prefix. It needs one request.
@@ -47,6 +50,7 @@ func HasUnnamedJob(ctx context.Context, t *Target) bool {
 		return false
 	}
 
-	own, others := findStatesOfEtcd(ctx, t, []*repository.Repository{repo}, time.Time{})
+	own := findOwnState(ctx, t, time.Time{})
+	others := findStatesLike(ctx, own, []*repository.Repository{repo}, time.Time{})
 	return len(others) > 0 && others[0].time.After(own.backup.Time)
 }
