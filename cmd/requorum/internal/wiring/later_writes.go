@@ -53,8 +53,8 @@ func FindLaterWrites(ctx context.Context, t *Target, f RestoreFlags) {
 
 func isBackupID(at string) bool { return catalog.CheckID(catalog.KindBackup, at) == nil }
 
-// chooseLater returns the state after own that is most certainly of its etcd, and of these the latest. It returns nil if
-// there is none.
+// chooseLater returns the state after own that is most certainly of its etcd, and of these the latest. It returns nil
+// if there is none.
 func chooseLater(own storedState, others []storedState) *storedState {
 	later := slices.DeleteFunc(others, func(s storedState) bool {
 		// An etcd that was emptied can have had a higher revision before.
