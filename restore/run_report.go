@@ -375,7 +375,8 @@ func (x reporter) describeStartLogs() []string {
 	if x.healthyAt.IsZero() || len(x.startLogs) == 0 {
 		return nil
 	}
-	return []string{"etcd runs in the background, and its output now goes to " + strings.Join(x.startLogs, ", ")}
+	logs := strings.Join(x.startLogs, ", ")
+	return []string{"etcd runs in the background and needs no restart; its output now goes to " + logs}
 }
 
 // describeWatches returns the notes about watches, if the run has opened a cluster for clients.
