@@ -145,8 +145,7 @@ func TestUndatedFileClaimsNoTime(t *testing.T) {
 	}
 	s.lose()
 	plan := s.typed("requorum restore dcs --plan --target-version "+etcdtest.Latest, command.ExitOK)
-	const loss = "Writes up to revision 3 are included; if later ones exist, they are lost"
-	if !strings.Contains(plan, loss) || strings.Contains(plan, " ago") {
+	if !strings.Contains(plan, "If there were writes after revision 3, they are lost") || strings.Contains(plan, " ago") {
 		t.Errorf("the plan takes the time of the file for that of the data:\n%s", plan)
 	}
 }

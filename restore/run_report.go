@@ -375,8 +375,7 @@ func (x reporter) describeStartLogs() []string {
 	if x.healthyAt.IsZero() || len(x.startLogs) == 0 {
 		return nil
 	}
-	logs := strings.Join(x.startLogs, ", ")
-	return []string{"etcd runs in the background and needs no restart; its output now goes to " + logs}
+	return []string{"etcd runs in the background, and its output now goes to " + strings.Join(x.startLogs, ", ")}
 }
 
 // describeWatches returns the notes about watches, if the run has opened a cluster for clients.

@@ -44,9 +44,9 @@ func (w *Writer) describeLoss(p restore.Plan) {
 func (w *Writer) describeLaterWrites(s restore.Source) {
 	isNewestStored := s.Kind == "store" && !s.Past && !s.Time.IsZero()
 	if isNewestStored || s.Captured > 0 {
-		w.line("  Writes up to %s are included; if later ones exist, they are lost.", Moment(w.savedUntil(s), w.Now))
+		w.line("  If there were writes after %s, they are lost.", Moment(w.savedUntil(s), w.Now))
 	} else {
-		w.line("  Writes up to revision %d are included; if later ones exist, they are lost.", s.Revision)
+		w.line("  If there were writes after revision %d, they are lost.", s.Revision)
 	}
 }
 

@@ -14,8 +14,7 @@ import (
 
 const firstTryQuestion = `The store already has one backup of this cluster.
 Should this setup also manage that backup?
-  If yes, it is listed and deleted like the new ones. All of them are kept for
-  a day, and one per week is kept for 8 weeks.
+  If yes, it is listed with the new ones, and deleted when it gets old.
   If no, it is listed separately, and never deleted.
 Manage it?`
 
