@@ -212,6 +212,30 @@ for value in second third; do
 done`).Exits(t, command.ExitOK, "refused: 14", "values: second.", "values: third.")
 }
 
+// The first restore is recorded under the old name, so the configured cluster has two histories. Their refusal, and the
+// newest point that it offers, name the later writes. An earlier point does not.
+func TestRestoreOfTwoHistoriesNamesLaterWrites(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, earlierSetUp(t)+`
+kill $etcd; wait $etcd || true; rm -r one
+mkdir cron; (cd cron; requorum restore default --store ../b $spool --data-dir ../one >../shown)
+up one 2379; etcd=$!; (cd cron; eval $(grep -e --finish ../shown))
+revision() { etcdctl get changed -w fields | sed -n 's/^"Revision" : //p'; }
+requorum serve 2>served & service=$!
+for i in $(seq 600); do grep -q 'captured' served && break; sleep .1; done
+etcdctl put changed first; earlier=$(revision); etcdctl put changed second; captured dcs $(revision)
+kill $service; wait $service || true
+etcdctl put changed later; etcdctl del deleted; (cd cron; requorum backup --store ../b $spool)
+kill $etcd; wait $etcd || true; rm -r one
+warnings() { "$@" >told 2>&1 || true; grep -c 'has stored later writes' told; }
+echo hosts: $(warnings requorum restore dcs --yes); grep 'two histories' told
+newest=$(grep -o -m 1 -e '--at b[a-z0-9]*@[0-9]*' told)
+echo newest: $(warnings requorum restore dcs --plan $newest)
+echo earlier: $(warnings requorum restore dcs --plan ${newest%@*}@$earlier)
+echo data dir: $(warnings requorum restore dcs --data-dir one); follow told; up one 2379; values`).
+		Exits(t, command.ExitOK, "hosts: 1", "newest: 1", "earlier: 0", "data dir: 1", "values: later.")
+}
+
 // The ID of the old job's backup means nothing to the configured cluster, so the offer leaves it out.
 func TestRestoreOfAnOutdatedBackupOffersTheConfiguredName(t *testing.T) {
 	t.Parallel()

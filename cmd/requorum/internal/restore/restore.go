@@ -161,6 +161,7 @@ func runRestore(ctx context.Context, env *wiring.Env, name string, f wiring.Rest
 	}
 
 	report, err := r.Run(t.WaitWhileBusy(ctx))
+	wiring.WarnIfRefused(t, f, err)
 	if report.OK {
 		defer wiring.WarnOfLaterWrites(t, report.Source.Revision, restore.Request{ReplaceHealthy: true})
 	}

@@ -117,12 +117,18 @@ func (c hostlessCall) begin(ctx context.Context) error {
 
 	wiring.FindLaterWrites(ctx, t, c.flags)
 	c.layout.Without = c.flags.Without
+	isPlanned := false
 	result, err := hostless.Begin(t.WaitWhileBusy(ctx), o, hostless.Request{
 		Layout: c.layout, As: c.flags.As, DataDir: c.dataDir, WALDir: c.walDir, FileDir: c.chooseFileDir(t),
 		Confirm: func(ctx context.Context, plan restore.Plan, q hostless.Questions) error {
+			isPlanned = true
 			return c.confirm(ctx, t, plan, q)
 		},
 	})
+	if !isPlanned {
+		wiring.WarnIfDataDirRefused(t, result.Plan, err)
+	}
+
 	needsBackups := !strings.HasPrefix(c.flags.From, "file:") && c.flags.From != restore.FromEmpty
 	if needsBackups {
 		err = wiring.AskForKeyFirst(ctx, t, err)

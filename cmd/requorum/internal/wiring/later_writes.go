@@ -3,6 +3,7 @@ package wiring
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -23,11 +24,11 @@ import (
 // This file keeps a restore from silently ignoring later writes: those that another job has stored of the same etcd,
 // and those in a queue that this user cannot read.
 
-// FindLaterWrites prepares [WarnOfLaterWrites] and [RefuseLaterWrites], if the flags ask for the newest state, the
-// newest backup or a moment. It must precede a restore, which begins a new history.
+// FindLaterWrites prepares [WarnOfLaterWrites] and [RefuseLaterWrites], if the flags ask for the newest state, also
+// by its backup, or for a moment. It must precede a restore, which begins a new history.
 func FindLaterWrites(ctx context.Context, t *Target, f RestoreFlags) {
 	ref, _ := state.ParseRef(f.At, cli.Now()) // what it cannot read has no moment
-	namesPoint := f.At != "" && ref.Moment.IsZero() && !isBackupID(f.At)
+	namesPoint := f.At != "" && ref.Moment.IsZero() && !namesBackup(f.At)
 	if namesPoint || f.Before != "" || strings.HasPrefix(f.From, "file:") || f.As != "" {
 		return
 	}
@@ -37,7 +38,7 @@ func FindLaterWrites(ctx context.Context, t *Target, f RestoreFlags) {
 
 	// Most restores do not need the state of t, so it is read at the first use.
 	findOwn := sync.OnceValue(func() storedState { return findOwnState(ctx, t, ref.Moment) })
-	if isBackupID(f.At) && f.At != findOwn().backup.ID {
+	if namesBackup(f.At) && !findOwn().isNamedBy(ref) {
 		return
 	}
 
@@ -47,11 +48,21 @@ func FindLaterWrites(ctx context.Context, t *Target, f RestoreFlags) {
 	}
 
 	if repos := openOtherPaths(ctx, t); len(repos) > 0 {
-		t.laterWrites = chooseLater(findOwn(), findStatesLike(ctx, findOwn(), repos, ref.Moment))
+		own := findOwn()
+		t.laterWrites, t.ownRevision = chooseLater(own, findStatesLike(ctx, own, repos, ref.Moment)), own.revision
 	}
 }
 
-func isBackupID(at string) bool { return catalog.CheckID(catalog.KindBackup, at) == nil }
+// namesBackup reports whether a value of --at has the ID of a backup, alone or with a revision.
+func namesBackup(at string) bool {
+	ref, _ := state.ParseRef(at, cli.Now())
+	return catalog.CheckID(catalog.KindBackup, ref.Name) == nil
+}
+
+// isNamedBy reports whether a reference has the backup of this state, and no earlier revision.
+func (s storedState) isNamedBy(ref state.Ref) bool {
+	return ref.Name == s.backup.ID && (ref.Revision == 0 || ref.Revision >= s.revision)
+}
 
 // chooseLater returns the state after own that is most certainly of its etcd, and of these the latest. It returns nil
 // if there is none.
@@ -98,6 +109,25 @@ func WarnOfLaterWrites(t *Target, restored int64, over restore.Request) {
 	later.warn(t, restored, "run", later.offerFile(t, t.Spell(useFile.Command)))
 }
 
+// WarnIfRefused is [WarnOfLaterWrites] if err is a refusal, because its choices know only the cluster's own backups.
+func WarnIfRefused(t *Target, f RestoreFlags, err error) {
+	if isRefusal(err) {
+		WarnOfLaterWrites(t, t.ownRevision, restore.Request{ReplaceHealthy: f.ReplaceHealthy != ""})
+	}
+}
+
+// WarnIfDataDirRefused is [WarnIfRefused] for a restore into a data dir that has not reached [RefuseLaterWrites].
+func WarnIfDataDirRefused(t *Target, unfinished restore.Plan, err error) {
+	if later := t.laterWrites; later != nil && isRefusal(err) {
+		later.warn(t, t.ownRevision, "run", later.offerRestore(t, unfinished))
+	}
+}
+
+func isRefusal(err error) bool {
+	_, ok := errors.AsType[agents.Refusal](err)
+	return ok
+}
+
 // RefuseLaterWrites is [WarnOfLaterWrites] for a restore into a data dir, which asks nothing and has no rollback. It
 // only warns of a cluster that is just alike, because many installations from one template can share a store, and if a
 // person has named the backup.
@@ -108,7 +138,7 @@ func RefuseLaterWrites(t *Target, plan restore.Plan) error {
 	}
 
 	useLater := later.offerRestore(t, plan)
-	if later.likeness == setup.Alike || isBackupID(plan.Request.At) {
+	if later.likeness == setup.Alike || namesBackup(plan.Request.At) {
 		later.warn(t, restored, "empty the data dir, and run", useLater)
 		return nil
 	}
@@ -135,7 +165,7 @@ func (s storedState) warn(t *Target, restored int64, action string, useLater adv
 // not fit the signers, the stores or the recorded history of this call.
 func (s storedState) offerRestore(t *Target, plan restore.Plan) advice.Choice {
 	var dropped []string
-	if isBackupID(plan.Request.At) {
+	if namesBackup(plan.Request.At) {
 		dropped = []string{"at"}
 	}
 
@@ -146,7 +176,11 @@ func (s storedState) offerRestore(t *Target, plan restore.Plan) advice.Choice {
 	}
 
 	// A snapshot file does not show the version of etcd.
-	ofFile := []advice.Flag{advice.From("file:" + s.file()), {Name: "--target-version", Value: plan.TargetVersion}}
+	version := plan.TargetVersion
+	if version == "" && s.backup.Member != nil {
+		version = s.backup.Member.ServerVersion
+	}
+	ofFile := []advice.Flag{advice.From("file:" + s.file()), {Name: "--target-version", Value: version}}
 	return s.offerFile(t, t.Repeat(ofFile, "at"))
 }
 

@@ -47,6 +47,7 @@ type Target struct {
 	Brief        *summary.Writer    // see Narrate; nil for other commands, and with -v
 
 	laterWrites     *storedState  // see FindLaterWrites
+	ownRevision     int64         // that laterWrites are later than
 	configuredQueue changes.Queue // see UseConfiguredQueue
 }
 
