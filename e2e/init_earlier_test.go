@@ -228,7 +228,7 @@ kill $service; wait $service || true
 etcdctl put changed later; etcdctl del deleted; (cd cron; requorum backup --store ../b $spool)
 kill $etcd; wait $etcd || true; rm -r one
 warnings() { "$@" >told 2>&1 || true; grep -c 'has stored later writes' told; }
-echo hosts: $(warnings requorum restore dcs --yes); grep 'two histories' told
+echo hosts: $(warnings requorum restore dcs --yes); grep 'two histories' told; grep 'Unless etcd or a member' told
 newest=$(grep -o -m 1 -e '--at b[a-z0-9]*@[0-9]*' told)
 echo newest: $(warnings requorum restore dcs --plan $newest)
 echo earlier: $(warnings requorum restore dcs --plan ${newest%@*}@$earlier)

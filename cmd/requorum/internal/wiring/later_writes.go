@@ -101,25 +101,21 @@ func WarnOfLaterWrites(t *Target, restored int64, over restore.Request) {
 		return
 	}
 
-	useFile := advice.Run("restore", t.Cluster.Name).With(advice.From("file:" + later.file()))
-	if over.ReplaceHealthy {
-		useFile = useFile.With(advice.Flag{Name: "--replace-healthy", Value: t.Cluster.Name})
-	}
-
-	later.warn(t, restored, "run", later.offerFile(t, t.Spell(useFile.Command)))
+	later.warn(t, later.compareWithRestore(restored)+". To restore the later state instead, run",
+		later.offerOnHosts(t, over.ReplaceHealthy))
 }
 
 // WarnIfRefused is [WarnOfLaterWrites] if err is a refusal, because its choices know only the cluster's own backups.
 func WarnIfRefused(t *Target, f RestoreFlags, err error) {
-	if isRefusal(err) {
-		WarnOfLaterWrites(t, t.ownRevision, restore.Request{ReplaceHealthy: f.ReplaceHealthy != ""})
+	if later := t.laterWrites; later != nil && isRefusal(err) {
+		later.warn(t, later.compareWithBackups(t), later.offerOnHosts(t, f.ReplaceHealthy != ""))
 	}
 }
 
 // WarnIfDataDirRefused is [WarnIfRefused] for a restore into a data dir that has not reached [RefuseLaterWrites].
 func WarnIfDataDirRefused(t *Target, unfinished restore.Plan, err error) {
 	if later := t.laterWrites; later != nil && isRefusal(err) {
-		later.warn(t, t.ownRevision, "run", later.offerRestore(t, unfinished))
+		later.warn(t, later.compareWithBackups(t), later.offerRestore(t, unfinished))
 	}
 }
 
@@ -139,87 +135,13 @@ func RefuseLaterWrites(t *Target, plan restore.Plan) error {
 
 	useLater := later.offerRestore(t, plan)
 	if later.likeness == setup.Alike || namesBackup(plan.Request.At) {
-		later.warn(t, restored, "empty the data dir, and run", useLater)
+		const steps = ". To restore the later state instead, empty the data dir, and run"
+		later.warn(t, later.compareWithRestore(restored)+steps, useLater)
 		return nil
 	}
 
 	useLater = useLater.Keeping(fmt.Sprint("the writes up to revision ", later.revision))
 	useOwn := advice.Repeat(advice.At(strconv.FormatInt(restored, 10))).Losing(advice.WritesAfter(restored))
-	return agents.Refusal{What: later.describe(restored), Risk: "these writes are lost"}.Offering(useLater, useOwn)
-}
-
-// warn prints a warning with the commands of a choice, and what the person does before them.
-func (s storedState) warn(t *Target, restored int64, action string, useLater advice.Choice) {
-	text := fmt.Sprintf("warning: %s. To restore the later state instead, %s:\n  %s\n", s.describe(restored), action,
-		useLater)
-	if useLater.Then != nil {
-		text += fmt.Sprintf("  %s\nThen delete %s, which is not encrypted.\n", useLater.Then, s.file())
-	}
-	fmt.Fprint(t.Prose(t.Err), text)
-}
-
-// offerRestore returns the present call for this state.
-//
-// The restore is recorded under the name in the call, and a service takes one without a record for a fault. So a call
-// by flags changes to the name of a configured cluster. Any other job's state comes as a file, because that job need
-// not fit the signers, the stores or the recorded history of this call.
-func (s storedState) offerRestore(t *Target, plan restore.Plan) advice.Choice {
-	var dropped []string
-	if namesBackup(plan.Request.At) {
-		dropped = []string{"at"}
-	}
-
-	isChosenByName := t.IsByFlags() && t.Cluster.Path == t.Cluster.Name && config.IsName(s.path)
-	renamed, canRename := t.RepeatWithOtherCluster(t.Cluster.Name, s.path, dropped...)
-	if canRename && isChosenByName && s.backup.IsFromConfiguration() {
-		return renamed
-	}
-
-	// A snapshot file does not show the version of etcd.
-	version := plan.TargetVersion
-	if version == "" && s.backup.Member != nil {
-		version = s.backup.Member.ServerVersion
-	}
-	ofFile := []advice.Flag{advice.From("file:" + s.file()), {Name: "--target-version", Value: version}}
-	return s.offerFile(t, t.Repeat(ofFile, "at"))
-}
-
-// offerFile returns the choice to export this state, and then to run a command that restores the file.
-func (s storedState) offerFile(t *Target, restoreFile string) advice.Choice {
-	export := advice.Paste(s.export(t).String()).Noting("writes a file that is not encrypted; delete it after the restore")
-	export.Then = new(advice.Paste(restoreFile))
-	return export
-}
-
-func (s storedState) describe(restored int64) string {
-	if s.likeness == setup.Alike {
-		return fmt.Sprintf("cluster %q, which the machine %q backs up, has the same members, so it may be this etcd. Its "+
-			"writes reach revision %d, and this restore only %d", s.path, s.backup.Host, s.revision, restored)
-	}
-	return fmt.Sprintf("another job has stored later writes of this etcd, as cluster %q. They reach revision %d, and "+
-		"this restore only %d", s.path, s.revision, restored)
-}
-
-// file returns the name for the exported state. It has the revision, so that no file of an earlier outage is restored.
-func (s storedState) file() string { return fmt.Sprintf("revision-%d.db", s.revision) }
-
-// export returns the command that writes the state to a file.
-func (s storedState) export(t *Target) advice.Choice {
-	name, flags := argumentsFor(s.path)
-	command := advice.Run("export", name).With(flags...).With(advice.At(s.ref)).With(advice.Each("-f", s.file())...)
-	for _, name := range t.Cluster.Stores {
-		command = command.With(advice.Each("--store", t.Config.Stores[name].URL())...)
-	}
-	if !s.backup.Sealed() {
-		return command
-	}
-
-	key := "KEY_FILE_OF_THAT_JOB"
-	canDecrypt := func(r config.Recipient) bool { return slices.Contains(s.backup.Recipients, string(r)) }
-	if t.Cluster.IdentityFile != "" && slices.ContainsFunc(t.Cluster.Recipients, canDecrypt) {
-		key = string(t.Cluster.IdentityFile)
-	}
-
-	// A key file can name signers, and flags sign nothing.
-	return command.With(advice.Each("--identity-file", key)...).With(advice.Switch("--allow-unsigned"))
+	refusal := agents.Refusal{What: later.compareWithRestore(restored), Risk: "these writes are lost"}
+	return refusal.Offering(useLater, useOwn)
 }
