@@ -23,7 +23,7 @@ RUN           := .
 # What lab-docker runs: Debian's engine, which is only unpacked, and Compose from conda-forge.
 ENGINE_PACKAGES := docker.io containerd runc tini busybox-static iptables libxtables12 libnftnl11 libmnl0
 ENGINE          := $(CACHE)/docker-1
-COMPOSE_VERSION := 2.40.1
+COMPOSE_VERSION := 5.5.1
 COMPOSE         := $(CACHE)/compose-$(COMPOSE_VERSION)/bin/docker-compose
 IN_DOCKER       := REQUORUM_LAB_ENGINE=$(ENGINE) REQUORUM_LAB_COMPOSE=$(COMPOSE)
 
