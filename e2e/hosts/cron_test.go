@@ -37,7 +37,7 @@ func TestCronIsQuiet(t *testing.T) {
 	h.exec(t, "systemctl", "restart", "cron")
 
 	listed := func() string { return h.exec(t, "env", "-i", "/usr/bin/requorum", "list", "dcs") }
-	until(t, "cron to mark a backup", func() bool { return strings.Contains(listed(), " until ") })
+	until(t, "cron to mark a backup", func() bool { return strings.Contains(listed(), "expiring") })
 	until(t, "cron to delete it", func() bool { return !strings.Contains(listed(), first) })
 	until(t, "the jobs to end", func() bool {
 		programs := h.exec(t, "sh", "-c", "cat /proc/[0-9]*/comm 2>/dev/null || true")

@@ -27,6 +27,7 @@ type failedStart struct {
 	fatal  string // a part of what etcd writes
 	cause  string // a part of what repair must print; "" means fatal
 	remedy string // the command that repair must run, or ""
+	repair string // how repair announces it; "" means by its name
 	mend   string // or else the script of a person, after which a second repair must succeed
 }
 
@@ -47,7 +48,7 @@ var failedStarts = []failedStart{
 		happen: func(s *scene, h *debian) { s.revertDatabase(h); s.shell(stopEtcd, s.all...) },
 		fatal:  "failed to recover v3 backend", remedy: "replace-member"},
 	{name: "old database of the only member", report: "etcd#14569", members: 1, happen: (*scene).revertDatabase,
-		fatal: "failed to recover v3 backend", remedy: "restore"},
+		fatal: "failed to recover v3 backend", remedy: "restore", repair: "restore the data, and start etcd."},
 	{name: "bad record in the log", report: "etcd#11220", happen: (*scene).damageLog, fatal: "crc mismatch",
 		remedy: "replace-member"},
 	{name: "file of the log is missing", report: "etcd#14252", unit: givesUp, fatal: "wal: file not found",
@@ -107,7 +108,7 @@ func (f failedStart) play(t *testing.T) (code int, took time.Duration) {
 		t.Errorf("repair must name %q, without a stack, JSON or a question", cmp.Or(f.cause, f.fatal))
 	}
 	if f.mend == "" {
-		r.Exits(t, command.ExitOK, "Repair: "+f.remedy+";")
+		r.Exits(t, command.ExitOK, "Repair: "+cmp.Or(f.repair, f.remedy+";"))
 	} else {
 		r.Exits(t, command.ExitError)
 		s.awaitFailedStart(h) // systemd may still be trying, and would start the mended etcd before repair does
