@@ -319,8 +319,10 @@ find="pgrep -f 'etcd.*/one[ ]--'"
 sed -i "s|^\( *\)start: .*|&\n\1stop: kill \$($find)\n\1status: $find|" requorum.yaml
 `
 	const restore = "requorum restore dcs --replace-healthy dcs --yes"
+	const findEtcd = ` >shown; cat shown
+grep -q 'ready to serve' one.requorum/start.log; grep -q "(pid $(pgrep -x etcd))" shown`
 
-	inPrivate(t, restart+restore+"\ngrep -q 'ready to serve' one.requorum/start.log").
+	inPrivate(t, restart+restore+findEtcd).
 		Exits(t, command.ExitOK, "is the first of the restored cluster", "/one.requorum/start.log")
 	inPrivate(t, restart+addCommands+restore).
 		Exits(t, command.ExitError, "nothing was changed", "stop commands do not find it")

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -194,23 +193,10 @@ func (x *execution) start(ctx context.Context) error {
 		}
 	}
 
-	x.startLogs = x.findStartLogs()
 	if err := x.startInTurn(ctx, x.targets(), ActStart); err != nil {
 		return err
 	}
 	return x.spool.remove(x.plan.Run) // every member has its own; it takes a moment, which the members use
-}
-
-// findStartLogs returns the files that get the output of the members whose service is a start command alone.
-func (x *execution) findStartLogs() (paths []string) {
-	for _, m := range x.targets() {
-		if marker := x.states[m.Name].Marker; m.Service.isStartOnly() && marker != "" {
-			paths = append(paths, filepath.Join(filepath.Dir(marker), "start.log"))
-		}
-	}
-
-	slices.Sort(paths)
-	return slices.Compact(paths)
 }
 
 // startInTurn applies an action that starts members, as package turns does. Kubernetes decides the order of the pods of

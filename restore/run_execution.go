@@ -60,7 +60,6 @@ type execution struct {
 	step       *Step            // that is being done
 	staysDown  bool             // the old dirs are back, and a start would open etcd without a hold
 	mayStart   sync.Map         // has the names of members on which forbidding starts has failed
-	startLogs  []string         // where the members that this call has started write, if no service manager runs them
 
 	healthyAt time.Time
 	members   []ReportMember
@@ -70,7 +69,8 @@ type execution struct {
 	raftTerm  uint64
 	partly    []omission // what was not done beside a proven restore
 
-	unrecorded string // see [Report].Unrecorded
+	background []backgroundEtcd // known once the cluster is healthy
+	unrecorded string           // see [Report].Unrecorded
 }
 
 // confirm asks the ordinary question and, if the answer is yes, executes the plan.

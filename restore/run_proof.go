@@ -96,8 +96,14 @@ func (x prover) proveOnce(ctx context.Context, c *cluster.Client) (members int, 
 	x.addProof("write", true, fmt.Sprintf("a leased key was written at revision %d, read from every member, "+
 		"and removed",
 		rev))
-	x.healthyAt = x.Now()
+	x.noteHealthy(ctx)
 	return len(statuses), nil
+}
+
+// noteHealthy records that the members are proven healthy.
+func (x *execution) noteHealthy(ctx context.Context) {
+	x.healthyAt = x.Now()
+	x.background = x.findBackground(ctx)
 }
 
 // announceServing reports that the outage of etcd has ended. The rest of the run can take as long again.

@@ -29,7 +29,7 @@ func (x replacer) proveReplaced(ctx context.Context) (string, error) {
 		case <-time.After(provePoll):
 		}
 	}
-	x.healthyAt = x.Now()
+	x.noteHealthy(ctx)
 	return x.plan.Replace.Member + " is healthy", nil
 }
 

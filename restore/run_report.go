@@ -213,7 +213,7 @@ func (x reporter) report(failure error) Report {
 		Agents:  x.verdicts,
 		Backup:  x.backup,
 		Without: p.Without, Discarded: p.Discards, Partly: partly,
-		Notes:       slices.Concat(p.Notes, x.describeStartLogs(), x.describeWatches(), partly),
+		Notes:       slices.Concat(p.Notes, x.describeBackground(), x.describeWatches(), partly),
 		PartlyKinds: kinds, Gone: x.goneMachines(x.plan), Started: p.Started,
 		Ended: now.UTC(), Unrecorded: x.unrecorded}
 	if p.reverts() || p.abandons() {
@@ -367,15 +367,6 @@ func (x reporter) findLatest(secondsOf func(agents.Verdict) *float64) (after tim
 		}
 	}
 	return after, len(withTime) > 0
-}
-
-// describeStartLogs returns the note about the output of each etcd that no service manager runs. Without it, a
-// person would keep watching the earlier log.
-func (x reporter) describeStartLogs() []string {
-	if x.healthyAt.IsZero() || len(x.startLogs) == 0 {
-		return nil
-	}
-	return []string{"etcd runs in the background, and its output now goes to " + strings.Join(x.startLogs, ", ")}
 }
 
 // describeWatches returns the notes about watches, if the run has opened a cluster for clients.
