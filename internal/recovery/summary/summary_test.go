@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 var _ = flag.Bool("update", false, "write the golden files")
@@ -202,6 +203,32 @@ func TestRevertedDisksHideNoLoss(t *testing.T) {
 		text := play(t, p, r)
 		if strings.Contains(text, "they are lost") != isLost || strings.Contains(text, p.Effect.Summary) == isLost {
 			t.Errorf("with a disk at revision %d:\n%s", revision, text)
+		}
+	}
+}
+
+// A person must be able to tell the time of the last write from the time until which nothing is missing.
+func TestPlanNamesTheLastWrite(t *testing.T) {
+	for name, c := range map[string]struct {
+		at   string
+		idle time.Duration
+		want string
+	}{
+		"busy":     {"", 0, "The last saved write was at 21:07:05 UTC.\n"},
+		"idle":     {"", time.Minute, "was at 21:07:05 UTC, and there were no others up to 21:08:05 UTC.\n"},
+		"a moment": {"21:07:05", time.Minute, ""}, // the time of the source is then that of the request
+	} {
+		p, _ := plainRestore(0)
+		p.Source.Captured, p.Request.At = 3, c.at
+		seenUntil := func(stored catalog.Moment) time.Time { return stored.Time.Add(c.idle) }
+
+		var out strings.Builder
+		(&Writer{Out: &out, Now: taken.Add(time.Hour), SeenUntil: seenUntil}).Plan(p)
+
+		text := out.String()
+		isNamed := strings.Contains(text, "last saved write")
+		if isNamed != (c.want != "") || !strings.Contains(text, c.want) {
+			t.Errorf("%s: want %q in:\n%s", name, c.want, text)
 		}
 	}
 }
