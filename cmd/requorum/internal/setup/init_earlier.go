@@ -14,7 +14,7 @@ import (
 
 const firstTryQuestion = `The store already has one backup of this cluster.
 Should this setup also manage that backup?
-  If yes, it is listed with the new ones, and deleted when it gets old.
+  If yes, it is listed with the new ones, and may be deleted after a day.
   If no, it is listed separately, and never deleted.
 Manage it?`
 
