@@ -262,10 +262,25 @@ requorum restore $(grep team/etcd asked | cut -d : -f 1) $flags --data-dir one`)
 func TestRestoreIgnoresALookAlikeOfAnotherMachine(t *testing.T) {
 	t.Parallel()
 	inPrivate(t, earlierSetUp(t)+`
-etcdctl put changed later; unshare -u bash -ec "echo other >/proc/sys/kernel/hostname; requorum backup other $flags"
+other() { unshare -u bash -ec "echo other >/proc/sys/kernel/hostname; requorum backup other $flags"; }
+kill $etcd; wait $etcd || true; rm -r one
+up one 2379; etcd=$!; etcdctl put twin 1; sleep 1; other # backups have whole seconds
+etcdctl put twin 2; etcdctl put twin 3; other
 kill $etcd; wait $etcd || true; rm -r one
 requorum restore --data-dir one >shown 2>&1; cat shown; echo named: $(grep -c '"other"' shown)`).
 		Exits(t, command.ExitOK, "Restored 2 keys", "named: 0")
+}
+
+// A job in a container with the host's network reaches the same localhost, under another host name.
+func TestRestoreWarnsOfAJobWithAnotherHostName(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, earlierSetUp(t)+`
+etcdctl put changed later; etcdctl del deleted
+unshare -u bash -ec "echo container >/proc/sys/kernel/hostname; requorum backup old $flags"
+kill $etcd; wait $etcd || true; rm -r one
+requorum restore dcs $flags --data-dir one -q 2>warned; cat warned; rm -r one
+follow warned; up one 2379; values`).
+		Exits(t, command.ExitOK, `cluster "old", which the machine "container" backs up`, "values: later.")
 }
 
 // A person goes back to the moment before a mistake. Only the job has the writes that came shortly before it.

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"net"
 	"net/url"
 	"slices"
@@ -14,6 +15,9 @@ type Likeness int
 
 const (
 	Unlike Likeness = iota
+	// AlikeOnLocalhost backups are alike, but each was taken on localhost under another host name. Most are of two
+	// machines; but a container has a host name of its own, and a machine can be renamed.
+	AlikeOnLocalhost
 	// Alike backups have the same IDs, names and URLs. So have two installations from one template.
 	Alike
 	// Same backups are alike, and one machine has taken them at one address.
@@ -35,10 +39,29 @@ func CompareOrigins(a, b catalog.Manifest) Likeness {
 	switch {
 	case isOfOneMachine && (hasAddress || hasOneEndpoint):
 		return Same
-	case !isOfOneMachine && !hasAddress && areLocal: // each machine has its own localhost
-		return Unlike
+	case !isOfOneMachine && !hasAddress && areLocal:
+		return AlikeOnLocalhost
 	}
 	return Alike
+}
+
+// ShowTwoEtcds reports whether the backups of two jobs cannot be of one history, because a later one has a lower
+// revision than an earlier one. That assumes one clock, as two jobs on one machine have.
+func ShowTwoEtcds(a, b catalog.Timeline) bool {
+	all := slices.Concat(a, b)
+	slices.SortFunc(all, func(a, b catalog.Snapshot) int {
+		return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.DataRevision, b.DataRevision))
+	})
+
+	// Revision can be from after the time of its backup, and DataRevision cannot.
+	var reached int64
+	for _, backup := range all {
+		if backup.Revision < reached {
+			return true
+		}
+		reached = max(reached, backup.DataRevision)
+	}
+	return false
 }
 
 // hasOwnAddress reports whether a member advertises more than localhost or 0.0.0.0, which any etcd can have.

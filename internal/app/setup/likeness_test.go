@@ -2,6 +2,7 @@ package setup
 
 import (
 	"testing"
+	"time"
 
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -19,7 +20,7 @@ func TestCompareOrigins(t *testing.T) {
 	}{
 		"other members":           {backup(own, "a", own), backup(local, "a", own), Unlike},
 		"imports":                 {catalog.Manifest{}, catalog.Manifest{}, Unlike},
-		"each its own localhost":  {backup(local, "a", local), backup(local, "b", local), Unlike},
+		"localhost of two hosts":  {backup(local, "a", local), backup(local, "b", local), AlikeOnLocalhost},
 		"two machines":            {backup(own, "a", own), backup(own, "b", own), Alike},
 		"two members, locally":    {backup(own, "a", local), backup(own, "b", local), Alike},
 		"two tunnels":             {backup(local, "a", local), backup(local, "a", "http://localhost:12379"), Alike},
@@ -30,6 +31,30 @@ func TestCompareOrigins(t *testing.T) {
 	} {
 		if got := CompareOrigins(c.a, c.b); got != c.want || CompareOrigins(c.b, c.a) != got {
 			t.Errorf("%s: likeness %d, want %d in both directions", name, got, c.want)
+		}
+	}
+}
+
+func TestShowTwoEtcds(t *testing.T) {
+	at := func(second, revision int64) catalog.Snapshot {
+		return catalog.Snapshot{Time: time.Unix(second, 0), DataRevision: revision, Revision: revision}
+	}
+	grown := at(10, 5)
+	grown.Revision = 9
+
+	for name, c := range map[string]struct {
+		a, b catalog.Timeline
+		want bool
+	}{
+		"one job follows the other": {catalog.Timeline{at(10, 5), at(20, 6)}, catalog.Timeline{at(30, 9)}, false},
+		"two jobs in turn":          {catalog.Timeline{at(10, 5), at(30, 8)}, catalog.Timeline{at(20, 5), at(40, 9)}, false},
+		"in one second":             {catalog.Timeline{at(10, 6)}, catalog.Timeline{at(10, 5), at(20, 9)}, false},
+		"writes during a snapshot":  {catalog.Timeline{grown}, catalog.Timeline{at(11, 7)}, false},
+		"always ahead":              {catalog.Timeline{at(10, 5), at(30, 6)}, catalog.Timeline{at(20, 8), at(40, 9)}, true},
+		"behind, and then ahead":    {catalog.Timeline{at(10, 5)}, catalog.Timeline{at(20, 2), at(40, 9)}, true},
+	} {
+		if got := ShowTwoEtcds(c.a, c.b); got != c.want || ShowTwoEtcds(c.b, c.a) != got {
+			t.Errorf("%s: got %t, want %t in both directions", name, got, c.want)
 		}
 	}
 }

@@ -134,7 +134,7 @@ func RefuseLaterWrites(t *Target, plan restore.Plan) error {
 	}
 
 	useLater := later.offerRestore(t, plan)
-	if later.likeness == setup.Alike || namesBackup(plan.Request.At) {
+	if later.likeness != setup.Same || namesBackup(plan.Request.At) {
 		const steps = ". To restore the later state instead, empty the data dir, and run"
 		later.warn(t, later.compareWithRestore(restored)+steps, useLater)
 		return nil

@@ -65,7 +65,7 @@ func (s storedState) offerFile(t *Target, restoreFile string) advice.Choice {
 
 // describe says where the state is, and how far it reaches.
 func (s storedState) describe() string {
-	if s.likeness == setup.Alike {
+	if s.likeness != setup.Same {
 		return fmt.Sprintf("cluster %q, which the machine %q backs up, has the same members, so it may be this etcd. Its "+
 			"writes reach revision %d", s.path, s.backup.Host, s.revision)
 	}

@@ -33,8 +33,9 @@ type storedState struct {
 	time     time.Time
 	ref      string // a value of --at that stays valid if more is stored
 
-	formerIDs []string       // see findFormerIDs
-	likeness  setup.Likeness // to the cluster that is restored; see findStatesLike
+	timeline  catalog.Timeline // of the line of backup
+	formerIDs []string         // see findFormerIDs
+	likeness  setup.Likeness   // to the cluster that is restored; see findStatesLike
 }
 
 // isOfServiceHere reports whether a configured job of this machine has taken the backup.
@@ -54,7 +55,12 @@ func (s storedState) compareWith(own storedState) setup.Likeness {
 	if isUnnamed && setup.AreOfOneCluster(backup, own.backup) {
 		return setup.Same
 	}
-	return setup.CompareOrigins(backup, own.backup)
+
+	likeness := setup.CompareOrigins(backup, own.backup)
+	if likeness == setup.AlikeOnLocalhost && setup.ShowTwoEtcds(s.timeline, own.timeline) {
+		return setup.Unlike
+	}
+	return likeness
 }
 
 // findFormerIDs returns the IDs that the cluster of a line had before its restores.
@@ -153,7 +159,8 @@ func findNewest(ctx context.Context, repo *repository.Repository, until time.Tim
 	}
 
 	newest := storedState{path: repo.Cluster(), backup: backup, revision: found.Revision, time: backup.Time,
-		ref: backup.ID, formerIDs: findFormerIDs(finder.Lines, found.Line)}
+		ref: backup.ID, formerIDs: findFormerIDs(finder.Lines, found.Line),
+		timeline: catalog.NewTimeline([]catalog.Line{{Line: found.Line}}, finder.Snaps)}
 	for _, stream := range finder.Captured(ctx, found.Revision).OfLine(found.Line, finder.Snaps) {
 		for _, object := range stream.Objects {
 			// A revision would be searched for in the history that a restore begins, so a moment names the state.
