@@ -280,7 +280,43 @@ unshare -u bash -ec "echo container >/proc/sys/kernel/hostname; requorum backup 
 kill $etcd; wait $etcd || true; rm -r one
 requorum restore dcs $flags --data-dir one -q 2>warned; cat warned; rm -r one
 follow warned; up one 2379; values`).
-		Exits(t, command.ExitOK, `cluster "old", which the machine "container" backs up`, "values: later.")
+		Exits(t, command.ExitOK, `ignore this unless the host "container" is`, "values: later.")
+}
+
+// One machine of several has given its cluster no name. That does not make the writes of the others its own.
+func TestRestoreOfTheUnnamedClusterBesideALookAlike(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, earlierSetUp(t)+`
+kill $etcd; wait $etcd || true; rm -r one requorum.yaml b/dcs
+up one 2379; etcd=$!; for i in 1 2 3; do etcdctl put twin $i; done
+unshare -u bash -ec "echo web2 >/proc/sys/kernel/hostname; requorum backup web2 $flags"
+kill $etcd; wait $etcd || true; rm -r one
+requorum restore default $flags --data-dir one 2>&1`).
+		Exits(t, command.ExitOK, `ignore this unless the host "web2" is`, "Restored 2 keys")
+}
+
+// etcd has started on a lost disk, and the old job has backed up what it got since. Those are no later writes.
+func TestRestoreIgnoresTheBackupOfAnEmptiedEtcd(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, earlierSetUp(t)+`
+kill $etcd; wait $etcd || true; rm -r one; sleep 1 # backups have whole seconds
+up one 2379; etcd=$!; requorum backup default $flags || true
+for i in 1 2 3; do etcdctl put empty $i; done; requorum backup default $flags || true
+kill $etcd; wait $etcd || true; rm -r one
+requorum restore dcs --data-dir one`).Exits(t, command.ExitOK, "Restored 2 keys")
+}
+
+// etcd was once created again. No one has accepted that for the old job, which has the later writes all the same.
+func TestRestoreNamesLaterWritesOnAnUnconfirmedLine(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, earlierSetUp(t)+`
+kill $etcd; wait $etcd || true; rm -r one requorum.yaml b/dcs; sleep 1 # backups have whole seconds
+up one 2379; etcd=$!; etcdctl put changed again
+requorum backup default $flags || true; requorum backup new $flags
+etcdctl put changed later; requorum backup default $flags || true
+kill $etcd; wait $etcd || true; rm -r one
+requorum restore new $flags --data-dir one 2>refused || echo refused: $?; cat refused
+follow refused; up one 2379; values`).Exits(t, command.ExitOK, "refused: 14", "values: later.")
 }
 
 // A person goes back to the moment before a mistake. Only the job has the writes that came shortly before it.

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/requorum/requorum/internal/sys/loopback"
 	"github.com/requorum/requorum/storage/catalog"
@@ -45,23 +46,32 @@ func CompareOrigins(a, b catalog.Manifest) Likeness {
 	return Alike
 }
 
-// ShowTwoEtcds reports whether the backups of two jobs cannot be of one history, because a later one has a lower
-// revision than an earlier one. That assumes one clock, as two jobs on one machine have.
-func ShowTwoEtcds(a, b catalog.Timeline) bool {
+// ShowTwoEtcds reports whether the backups of two jobs cannot be of one etcd, because a backup has a lower revision
+// than an earlier one of the other job. Each list is in the order of time. The rule assumes one clock, as two jobs on
+// one machine have.
+func ShowTwoEtcds(a, b []catalog.Snapshot) bool {
 	all := slices.Concat(a, b)
 	slices.SortFunc(all, func(a, b catalog.Snapshot) int {
 		return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.DataRevision, b.DataRevision))
 	})
 
-	// Revision can be from after the time of its backup, and DataRevision cannot.
-	var reached int64
-	for _, backup := range all {
-		if backup.Revision < reached {
-			return true
+	// If a single job has seen its etcd go back, the backups from before that prove nothing.
+	setbackA, setbackB := findSetback(a), findSetback(b)
+	all = slices.DeleteFunc(all, func(s catalog.Snapshot) bool {
+		return s.Time.Before(setbackA) || s.Time.Before(setbackB)
+	})
+	return !findSetback(all).IsZero()
+}
+
+// findSetback returns the time of the last backup that has a lower revision than the one before it, or the zero time.
+func findSetback(backups []catalog.Snapshot) (last time.Time) {
+	for i := 1; i < len(backups); i++ {
+		// Revision can be from after the time of its backup, and DataRevision cannot.
+		if backups[i].Revision < backups[i-1].DataRevision {
+			last = backups[i].Time
 		}
-		reached = max(reached, backup.DataRevision)
 	}
-	return false
+	return last
 }
 
 // hasOwnAddress reports whether a member advertises more than localhost or 0.0.0.0, which any etcd can have.

@@ -39,19 +39,22 @@ func TestShowTwoEtcds(t *testing.T) {
 	at := func(second, revision int64) catalog.Snapshot {
 		return catalog.Snapshot{Time: time.Unix(second, 0), DataRevision: revision, Revision: revision}
 	}
+	type backups = []catalog.Snapshot
 	grown := at(10, 5)
 	grown.Revision = 9
 
 	for name, c := range map[string]struct {
-		a, b catalog.Timeline
+		a, b backups
 		want bool
 	}{
-		"one job follows the other": {catalog.Timeline{at(10, 5), at(20, 6)}, catalog.Timeline{at(30, 9)}, false},
-		"two jobs in turn":          {catalog.Timeline{at(10, 5), at(30, 8)}, catalog.Timeline{at(20, 5), at(40, 9)}, false},
-		"in one second":             {catalog.Timeline{at(10, 6)}, catalog.Timeline{at(10, 5), at(20, 9)}, false},
-		"writes during a snapshot":  {catalog.Timeline{grown}, catalog.Timeline{at(11, 7)}, false},
-		"always ahead":              {catalog.Timeline{at(10, 5), at(30, 6)}, catalog.Timeline{at(20, 8), at(40, 9)}, true},
-		"behind, and then ahead":    {catalog.Timeline{at(10, 5)}, catalog.Timeline{at(20, 2), at(40, 9)}, true},
+		"one job follows the other": {backups{at(10, 5), at(20, 6)}, backups{at(30, 9)}, false},
+		"two jobs in turn":          {backups{at(10, 5), at(30, 8)}, backups{at(20, 5), at(40, 9)}, false},
+		"in one second":             {backups{at(10, 6)}, backups{at(10, 5), at(20, 9)}, false},
+		"writes during a snapshot":  {backups{grown}, backups{at(11, 7)}, false},
+		"an etcd that went back":    {backups{at(30, 6)}, backups{at(10, 21), at(20, 6), at(40, 36)}, false},
+		"ahead after it went back":  {backups{at(30, 6)}, backups{at(10, 21), at(20, 8), at(40, 36)}, true},
+		"always ahead":              {backups{at(10, 5), at(30, 6)}, backups{at(20, 8), at(40, 9)}, true},
+		"behind, and then ahead":    {backups{at(10, 5)}, backups{at(20, 2), at(40, 9)}, true},
 	} {
 		if got := ShowTwoEtcds(c.a, c.b); got != c.want || ShowTwoEtcds(c.b, c.a) != got {
 			t.Errorf("%s: got %t, want %t in both directions", name, got, c.want)

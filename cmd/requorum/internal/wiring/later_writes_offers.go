@@ -34,7 +34,7 @@ func (s storedState) offerRestore(t *Target, plan restore.Plan) advice.Choice {
 
 	isChosenByName := t.IsByFlags() && t.Cluster.Path == t.Cluster.Name && config.IsName(s.path)
 	renamed, canRename := t.RepeatWithOtherCluster(t.Cluster.Name, s.path, dropped...)
-	if canRename && isChosenByName && s.backup.IsFromConfiguration() {
+	if canRename && isChosenByName && s.backup.IsFromConfiguration() && !s.isUnconfirmed {
 		return renamed
 	}
 
@@ -65,7 +65,12 @@ func (s storedState) offerFile(t *Target, restoreFile string) advice.Choice {
 
 // describe says where the state is, and how far it reaches.
 func (s storedState) describe() string {
-	if s.likeness != setup.Same {
+	switch s.likeness {
+	case setup.AlikeOnLocalhost:
+		return fmt.Sprintf("ignore this unless the host %q is etcd's machine under another name, or a container on it. "+
+			"That host backs up its localhost as cluster %q, whose writes reach revision %d", s.backup.Host, s.path,
+			s.revision)
+	case setup.Alike:
 		return fmt.Sprintf("cluster %q, which the machine %q backs up, has the same members, so it may be this etcd. Its "+
 			"writes reach revision %d", s.path, s.backup.Host, s.revision)
 	}

@@ -33,9 +33,11 @@ type storedState struct {
 	time     time.Time
 	ref      string // a value of --at that stays valid if more is stored
 
-	timeline  catalog.Timeline // of the line of backup
-	formerIDs []string         // see findFormerIDs
-	likeness  setup.Likeness   // to the cluster that is restored; see findStatesLike
+	isUnconfirmed bool // see findUnconfirmed; a restore of its cluster would choose another state
+
+	jobBackups []catalog.Snapshot // see listTaken
+	formerIDs  []string           // see findFormerIDs
+	likeness   setup.Likeness     // to the cluster that is restored; see findStatesLike
 }
 
 // isOfServiceHere reports whether a configured job of this machine has taken the backup.
@@ -43,22 +45,20 @@ func (s storedState) isOfServiceHere() bool {
 	return s.backup.IsFromConfiguration() && s.backup.Host == Hostname()
 }
 
-// compareWith returns how certain it is that this state is of the etcd of own, or of one that was restored from it. A
-// store has only one cluster without a name, so that one is not taken for a twin.
+// compareWith returns how certain it is that this state is of the etcd of own, or of one that was restored from it.
 func (s storedState) compareWith(own storedState) setup.Likeness {
 	backup := s.backup
 	if slices.Contains(s.formerIDs, own.backup.ClusterID) {
 		backup.ClusterID = own.backup.ClusterID
 	}
 
-	isUnnamed := s.path == config.DefaultCluster || own.path == config.DefaultCluster
-	if isUnnamed && setup.AreOfOneCluster(backup, own.backup) {
-		return setup.Same
-	}
-
 	likeness := setup.CompareOrigins(backup, own.backup)
-	if likeness == setup.AlikeOnLocalhost && setup.ShowTwoEtcds(s.timeline, own.timeline) {
+	isUnnamed := s.path == config.DefaultCluster || own.path == config.DefaultCluster
+	switch {
+	case likeness == setup.AlikeOnLocalhost && setup.ShowTwoEtcds(s.jobBackups, own.jobBackups):
 		return setup.Unlike
+	case likeness == setup.Alike && isUnnamed: // twins in one store would both need a name
+		return setup.Same
 	}
 	return likeness
 }
@@ -117,50 +117,93 @@ func findOwnState(ctx context.Context, t *Target, until time.Time) storedState {
 		return storedState{} // the command reports what is wrong with the stores
 	}
 
-	own := findNewest(ctx, repo, until)
+	own := findNewest(ctx, repo, state.Load(ctx, repo, cli.Now()), until)
 	own.path = t.Cluster.Path
 	return own
 }
 
-// findStatesLike is [findNewest] for those repositories that may have the etcd of own.
+// findStatesLike returns the newest states of those repositories that may have the etcd of own.
 func findStatesLike(ctx context.Context, own storedState, repos []*repository.Repository,
 	until time.Time) []storedState {
-	states := make([]storedState, len(repos))
+	found := make([][]storedState, len(repos))
 	var reading errgroup.Group
 	reading.SetLimit(searchAtOnce)
 	for i, repo := range repos {
 		reading.Go(func() error {
-			states[i] = findNewest(ctx, repo, until)
-			states[i].likeness = states[i].compareWith(own)
+			finder := state.Load(ctx, repo, cli.Now())
+			found[i] = []storedState{findNewest(ctx, repo, finder, until)}
+			if backup, ok := findUnconfirmed(finder, own, until); ok {
+				unconfirmed := readState(ctx, repo, finder, backup, until)
+				unconfirmed.isUnconfirmed = true
+				found[i] = append(found[i], unconfirmed)
+			}
 			return nil
 		})
 	}
 	_ = reading.Wait() // no function returns an error
 
+	states := slices.Concat(found...)
+	for i, s := range states {
+		states[i].likeness = s.compareWith(own)
+	}
 	return slices.DeleteFunc(states, func(s storedState) bool { return s.likeness == setup.Unlike })
 }
 
 // findNewest returns the newest state, or that at a moment unless until is zero. If that is not known in time, it
 // returns the zero value, which is of no etcd.
-func findNewest(ctx context.Context, repo *repository.Repository, until time.Time) storedState {
+func findNewest(ctx context.Context, repo *repository.Repository, finder *state.Finder, until time.Time) storedState {
 	ref := "latest"
 	if !until.IsZero() {
 		ref = until.Format(time.RFC3339Nano)
 	}
 
-	finder := state.Load(ctx, repo, cli.Now())
 	found, _, err := catalog.Find(finder.Lines, finder.Snaps, ref, finder.Now)
 	if err != nil {
 		return storedState{}
 	}
+	return readState(ctx, repo, finder, found, until)
+}
+
+// findUnconfirmed returns the last backup before until on a line that no one has accepted. A job stays on such a line
+// if its etcd was once created again. A line that began after the backup of own does not count, because it has what
+// etcd got after the loss of its data.
+func findUnconfirmed(finder *state.Finder, own storedState, until time.Time) (catalog.Snapshot, bool) {
+	counts := map[string]bool{}
+	for _, line := range finder.Lines {
+		counts[line.Line] = line.Unconfirmed() && !line.Time.After(own.backup.Time)
+	}
+
+	for _, backup := range slices.Backward(listTaken(finder)) {
+		isTooLate := !until.IsZero() && backup.Time.After(until)
+		if counts[backup.Line] && !isTooLate {
+			return backup, true
+		}
+	}
+	return catalog.Snapshot{}, false
+}
+
+// listTaken returns the good backups that were taken from a running etcd, in the order of time.
+func listTaken(finder *state.Finder) []catalog.Snapshot {
+	isImport := map[string]bool{}
+	for _, line := range finder.Lines {
+		isImport[line.Line] = line.Source == catalog.LineImport
+	}
+
+	return slices.DeleteFunc(slices.Clone(finder.Snaps), func(s catalog.Snapshot) bool {
+		return isImport[s.Line] || s.Failed()
+	})
+}
+
+// readState returns a backup with the changes that were captured after it, up to until unless that is zero.
+func readState(ctx context.Context, repo *repository.Repository, finder *state.Finder, found catalog.Snapshot,
+	until time.Time) storedState {
 	backup, err := repo.Manifest(ctx, found)
 	if err != nil {
 		return storedState{}
 	}
 
 	newest := storedState{path: repo.Cluster(), backup: backup, revision: found.Revision, time: backup.Time,
-		ref: backup.ID, formerIDs: findFormerIDs(finder.Lines, found.Line),
-		timeline: catalog.NewTimeline([]catalog.Line{{Line: found.Line}}, finder.Snaps)}
+		ref: backup.ID, formerIDs: findFormerIDs(finder.Lines, found.Line), jobBackups: listTaken(finder)}
 	for _, stream := range finder.Captured(ctx, found.Revision).OfLine(found.Line, finder.Snaps) {
 		for _, object := range stream.Objects {
 			// A revision would be searched for in the history that a restore begins, so a moment names the state.
