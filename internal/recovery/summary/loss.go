@@ -40,27 +40,18 @@ func (w *Writer) describeLoss(p restore.Plan) {
 	}
 }
 
-// describeLaterWrites writes where a source ends, with the time if that is exact.
+// describeLaterWrites writes where a source ends, with the time if that is exact. The time of a source is not called
+// that of its last write, because it is earlier if the capture has received the write late.
 func (w *Writer) describeLaterWrites(s restore.Source) {
-	if s.Captured > 0 && w.plan.Request.At == "" {
-		w.describeLastWrite(s)
-	}
-
 	isNewestStored := s.Kind == "store" && !s.Past && !s.Time.IsZero()
-	if isNewestStored || s.Captured > 0 {
-		w.line("  If there were writes after %s, they are lost.", Moment(w.savedUntil(s), w.Now))
-	} else {
+	switch until := w.savedUntil(s); {
+	case !isNewestStored && s.Captured == 0:
 		w.line("  If there were writes after revision %d, they are lost.", s.Revision)
-	}
-}
-
-// describeLastWrite writes the time of the last captured write, by which a person can recognise the state.
-func (w *Writer) describeLastWrite(s restore.Source) {
-	last, until := Moment(s.Time, w.Now), Moment(w.savedUntil(s), w.Now)
-	if last == until {
-		w.line("  The last saved write was at %s.", last)
-	} else {
-		w.line("  The last saved write was at %s, and there were no others up to %s.", last, until)
+	case until.After(s.Time):
+		w.line("  The backup service last saw etcd at %s.", Moment(until, w.Now))
+		w.line("  If there were later writes, they are lost.")
+	default:
+		w.line("  If there were writes after %s, they are lost.", Moment(until, w.Now))
 	}
 }
 

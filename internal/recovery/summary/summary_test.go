@@ -207,16 +207,16 @@ func TestRevertedDisksHideNoLoss(t *testing.T) {
 	}
 }
 
-// A person must be able to tell the time of the last write from the time until which nothing is missing.
-func TestPlanNamesTheLastWrite(t *testing.T) {
+// A time that is later than the last write is named as that of the last contact with etcd.
+func TestPlanExplainsWhereItsSourceEnds(t *testing.T) {
 	for name, c := range map[string]struct {
 		at   string
 		idle time.Duration
 		want string
 	}{
-		"busy":     {"", 0, "The last saved write was at 21:07:05 UTC.\n"},
-		"idle":     {"", time.Minute, "was at 21:07:05 UTC, and there were no others up to 21:08:05 UTC.\n"},
-		"a moment": {"21:07:05", time.Minute, ""}, // the time of the source is then that of the request
+		"busy":     {"", 0, "  If there were writes after 21:07:05 UTC, they are lost."},
+		"idle":     {"", time.Minute, "  The backup service last saw etcd at 21:08:05 UTC.\n  If there were later writes"},
+		"a moment": {"21:07:05", time.Minute, "  If there were writes after 21:07:05 UTC, they are lost."},
 	} {
 		p, _ := plainRestore(0)
 		p.Source.Captured, p.Request.At = 3, c.at
@@ -225,10 +225,8 @@ func TestPlanNamesTheLastWrite(t *testing.T) {
 		var out strings.Builder
 		(&Writer{Out: &out, Now: taken.Add(time.Hour), SeenUntil: seenUntil}).Plan(p)
 
-		text := out.String()
-		isNamed := strings.Contains(text, "last saved write")
-		if isNamed != (c.want != "") || !strings.Contains(text, c.want) {
-			t.Errorf("%s: want %q in:\n%s", name, c.want, text)
+		if !strings.Contains(out.String(), c.want) {
+			t.Errorf("%s: want %q in:\n%s", name, c.want, &out)
 		}
 	}
 }
