@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/hang"
@@ -63,7 +62,7 @@ func (s *Store) findMissingMount(ctx context.Context) (*mounts.Mount, error) {
 func (s *Store) hasDiskBelow(m mounts.Mount) bool {
 	for dir := s.dir; disk.IsInside(dir, m.Point); dir = filepath.Dir(dir) {
 		if _, err := os.Stat(dir); err == nil {
-			return !isSameDevice(dir, m.Point)
+			return !disk.IsSameDevice(dir, m.Point)
 		}
 	}
 	return false
@@ -83,16 +82,10 @@ func (s *Store) refuseSystemDisk() error {
 	}
 
 	for _, system := range mounts.SystemDirs() {
-		if disk.IsInside(path, system) && isSameDevice(path, system) {
+		if disk.IsInside(path, system) && disk.IsSameDevice(path, system) {
 			return fmt.Errorf("%w: %s is on the system's own disk, and should be on another (mounted: true)", errNoDisk,
 				s.dir)
 		}
 	}
 	return nil
-}
-
-// isSameDevice reports whether two paths exist, and lead to one file system.
-func isSameDevice(a, b string) bool {
-	var one, other syscall.Stat_t
-	return syscall.Stat(a, &one) == nil && syscall.Stat(b, &other) == nil && one.Dev == other.Dev
 }

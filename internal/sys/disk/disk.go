@@ -64,6 +64,12 @@ func IsSameFile(a, b string) bool {
 	return err == nil && otherErr == nil && os.SameFile(one, other)
 }
 
+// IsSameDevice reports whether two paths exist, and lead to one file system.
+func IsSameDevice(a, b string) bool {
+	var one, other unix.Stat_t
+	return unix.Stat(a, &one) == nil && unix.Stat(b, &other) == nil && one.Dev == other.Dev
+}
+
 // IsInside reports whether path is dir or is below it. It compares only the names, and follows no link.
 func IsInside(path, dir string) bool {
 	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")

@@ -226,6 +226,11 @@ func finishInit(ctx context.Context, env *wiring.Env, d setup.Draft, f initFlags
 		}
 		return cli.CodeError{Code: cli.ExitPartly}
 	}
+
+	if d.StoresOnlyBesideEtcd(ctx) {
+		env.PrintNote("Caution: the backups are on the same disk as etcd's data. If that disk fails, you lose both. "+
+			"To be safe, add a store on another machine to %s.", env.ConfigFile)
+	}
 	return firstBackup(ctx, env, result, f)
 }
 

@@ -1,0 +1,44 @@
+package setup
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/hang"
+)
+
+// StoresOnlyBesideEtcd reports whether every store of the draft is a directory on the file system of a member's data
+// dir. It returns false if that is not known.
+func (d Draft) StoresOnlyBesideEtcd(ctx context.Context) bool {
+	isElsewhere := func(url string) bool { return !d.isBesideEtcd(ctx, url) }
+	return len(d.Stores) > 0 && !slices.ContainsFunc(d.Stores, isElsewhere)
+}
+
+func (d Draft) isBesideEtcd(ctx context.Context, url string) bool {
+	store, err := config.ParseStoreURL(url)
+	if err != nil || store.File == nil {
+		return false
+	}
+
+	dir := absolute(store.File.Path)
+	isBeside, _ := hang.Ask(ctx, hang.In(dir), func() (bool, error) { // the first backup reports a store that hangs
+		place := findExisting(dir)
+		return slices.ContainsFunc(d.found.members, func(m foundMember) bool {
+			isHere := m.host == "" && m.flags != nil
+			return isHere && disk.IsSameDevice(place, m.flags.DataDir)
+		}), nil
+	})
+	return isBeside
+}
+
+// findExisting returns an absolute path if it exists, and else the nearest directory above it that does.
+func findExisting(path string) string {
+	if _, err := os.Stat(path); err == nil || path == filepath.Dir(path) {
+		return path
+	}
+	return findExisting(filepath.Dir(path))
+}
