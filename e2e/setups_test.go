@@ -328,6 +328,28 @@ grep -q 'ready to serve' one.requorum/start.log; grep -q "(pid $(pgrep -x etcd))
 		Exits(t, command.ExitError, "nothing was changed", "stop commands do not find it")
 }
 
+// etcd has only stopped, and no restore has made a place for its output.
+func TestRepairKeepsTheLogOfAStartedEtcd(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+up one 2379; $init; kill $!; wait $! || true
+requorum repair --yes >shown; cat shown
+grep -q 'ready to serve' one.requorum/start.log; grep -q "(pid $(pgrep -x etcd))" shown`).
+		Exits(t, command.ExitOK, "etcd is started on one", "/one.requorum/start.log")
+}
+
+// One failed disk must not take etcd's data and all its backups without a warning.
+func TestInitWarnsOfAStoreOnTheDiskOfEtcd(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+up one 2379; mkdir other; mount -t tmpfs none other
+warned() { name=$1; shift; mkdir $name; echo $name: $(cd $name; "$@" 2>&1 | grep -c 'on the same disk as'); }
+warned beside $init
+warned apart ${init/--store b/--store ../other/b}
+warned both $init --store ../other/c; ls */requorum.yaml`).
+		Exits(t, command.ExitOK, "beside: 1", "apart: 0", "both: 0", "apart/requorum.yaml", "both/requorum.yaml")
+}
+
 // A monitoring user cannot enter the data dir of a stopped member, and must not call it empty.
 func TestCheckWithoutRights(t *testing.T) {
 	t.Parallel()

@@ -101,6 +101,13 @@ func except(members []Placed, names []string) []Placed {
 	return slices.DeleteFunc(slices.Clone(members), func(m Placed) bool { return slices.Contains(names, m.Name) })
 }
 
+func namesOf(members []Placed) (names []string) {
+	for _, m := range members {
+		names = append(names, m.Name)
+	}
+	return names
+}
+
 func clientURLs(members []Placed) (urls []string) {
 	for _, m := range members {
 		urls = append(urls, m.ClientURL)

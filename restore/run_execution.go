@@ -69,8 +69,8 @@ type execution struct {
 	raftTerm  uint64
 	partly    []omission // what was not done beside a proven restore
 
-	background []backgroundEtcd // known once the cluster is healthy
-	unrecorded string           // see [Report].Unrecorded
+	background []string // see [DescribeBackground]
+	unrecorded string   // see [Report].Unrecorded
 }
 
 // confirm asks the ordinary question and, if the answer is yes, executes the plan.

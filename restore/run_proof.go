@@ -103,7 +103,7 @@ func (x prover) proveOnce(ctx context.Context, c *cluster.Client) (members int, 
 // noteHealthy records that the members are proven healthy.
 func (x *execution) noteHealthy(ctx context.Context) {
 	x.healthyAt = x.Now()
-	x.background = x.findBackground(ctx)
+	x.background = DescribeBackground(ctx, x.Members, namesOf(x.targets()))
 }
 
 // announceServing reports that the outage of etcd has ended. The rest of the run can take as long again.

@@ -213,7 +213,7 @@ func (x reporter) report(failure error) Report {
 		Agents:  x.verdicts,
 		Backup:  x.backup,
 		Without: p.Without, Discarded: p.Discards, Partly: partly,
-		Notes:       slices.Concat(p.Notes, x.describeBackground(), x.describeWatches(), partly),
+		Notes:       slices.Concat(p.Notes, x.background, x.describeWatches(), partly),
 		PartlyKinds: kinds, Gone: x.goneMachines(x.plan), Started: p.Started,
 		Ended: now.UTC(), Unrecorded: x.unrecorded}
 	if p.reverts() || p.abandons() {
@@ -375,7 +375,7 @@ func (x reporter) describeWatches() []string {
 		return nil
 	}
 
-	notes := []string{"the restore has ended all watches. If an application now misses changes, restart it"}
+	notes := []string{"the restore has ended all watches. If an application gets no more watch events, restart it"}
 	if x.Commands.Hook == nil && !x.plan.Hostless { // which can lack a configuration
 		notes = append(notes, application.HookHint)
 	}

@@ -214,7 +214,7 @@ func (r *repairRun) gather(ctx context.Context, known repair.Known) (_ diagnosis
 		target.Restorer = func(ctx context.Context) (*restore.Restorer, error) { return r.Diagnoser(ctx, known.Gone) }
 	}
 	if r.checked, err = check.Run(ctx, target, 0); err == nil {
-		r.reportStarts()
+		r.reportStarts(ctx)
 	}
 	if r.initial == nil {
 		r.initial = r.checked

@@ -22,6 +22,7 @@ import (
 	"github.com/requorum/requorum/internal/recovery/repair"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/restore"
 )
 
 // repaired is the JSON contract of repair.
@@ -107,7 +108,7 @@ func (r *repairRun) showRemedy(c diagnosis.Cause) {
 }
 
 // reportStarts prints the starts that have succeeded since the last check. The diagnosis names those that have failed.
-func (r *repairRun) reportStarts() {
+func (r *repairRun) reportStarts(ctx context.Context) {
 	var started, waiting []string
 	for _, m := range r.checked.Facts.Members {
 		switch {
@@ -118,10 +119,16 @@ func (r *repairRun) reportStarts() {
 			waiting = append(waiting, m.Name)
 		}
 	}
-	if len(started) > 0 {
-		r.say("  ok  etcd is started on %s", strings.Join(started, ", "))
-	}
 	r.starting = waiting
+	if len(started) == 0 {
+		return
+	}
+
+	r.say("  ok  etcd is started on %s", strings.Join(started, ", "))
+	members, _ := r.MemberHosts() // the start has reported an error
+	for _, note := range restore.DescribeBackground(ctx, members, started) {
+		r.say("  note: %s", safetext.Line(note))
+	}
 }
 
 // finish prints what is left and the result, and returns the exit code. failed is the error of a remedy, or nil.
