@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/recovery/summary"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
@@ -27,7 +28,8 @@ func explainNotes(a *cli.App, rows []listed) {
 		if !r.Protected && r.DeleteAt == nil {
 			end = ", kept until " + r.SavedUntil.Format("Jan 2")
 		}
-		a.PrintNote("%s is a safety copy: %s%s", r.ID, safetext.Line(r.SavedFor), end)
+		a.PrintNote("%s is a safety copy: %s, saved at %s%s", r.ID, safetext.Line(r.SavedFor),
+			summary.Moment(r.Time, cli.Now()), end)
 	}
 }
 

@@ -25,12 +25,15 @@ type listLayout struct {
 
 // listTable returns the backups as a table for a terminal of 80 columns. A column without information is left out.
 func listTable(rows []listed, layout listLayout, now time.Time) (header []string, table [][]string) {
+	all := rows
+	notes := func(r listed) string { return backupNotes(r, all, layout) }
+	if layout.isBrief && !layout.hasClusters {
+		// In a row, a safety copy looks like a backup. [explainNotes] names it below the table.
+		rows = slices.DeleteFunc(slices.Clone(all), func(r listed) bool { return notes(r) == safetyCopy })
+	}
+
 	any := func(is func(listed) bool) bool { return slices.ContainsFunc(rows, is) }
-	notes := func(r listed) string { return backupNotes(r, rows, layout) }
-	hasNotes := any(func(r listed) bool {
-		fitsElsewhere := layout.isBrief && notes(r) == safetyCopy // in place of the revision
-		return notes(r) != "" && !fitsElsewhere
-	})
+	hasNotes := any(func(r listed) bool { return notes(r) != "" })
 	hasDrills := any(func(r listed) bool { return r.Drill != nil })
 	hasVerdicts := any(func(r listed) bool { return r.VerifiedAt != nil || r.Failed })
 	lacksRoom := layout.isBrief && hasNotes && hasDrills
@@ -48,13 +51,10 @@ func listTable(rows []listed, layout listLayout, now time.Time) (header []string
 		{"ID", true, func(r listed) string { return r.ID }},
 		{"TIME", true, func(r listed) string { return r.Time.Format(timeFormat) }},
 		{"REVISION", true, func(r listed) string {
-			switch {
-			case r.SavedFor == "":
-				return strconv.FormatInt(r.Revision, 10)
-			case !hasNotes:
-				return safetyCopy
+			if r.SavedFor != "" {
+				return "-" // a copy of single keys has revisions of its own
 			}
-			return "-" // a copy of single keys has revisions of its own
+			return strconv.FormatInt(r.Revision, 10)
 		}},
 		{"STORED", !lacksRoom, func(r listed) string { return catalog.Size(r.StoredBytes) }},
 		{"VERIFIED", hasVerdicts || !layout.isBrief, func(r listed) string { return verdict(now, r.VerifiedAt, r.Failed) }},

@@ -55,7 +55,7 @@ func TestListAfterRestore(t *testing.T) {
 
 	before, _ := listTable(rows[:1], listLayout{isBrief: true}, now)
 	after, table := listTable(rows, listLayout{isBrief: true}, now)
-	if !slices.Equal(before, after) || !slices.Contains(table[2], safetyCopy) {
+	if !slices.Equal(before, after) || len(table) != 2 {
 		t.Errorf("a screen had the columns %v, and now has %v: %q", before, after, table)
 	}
 
@@ -66,10 +66,10 @@ func TestListAfterRestore(t *testing.T) {
 		}
 	}
 
-	rows[0].Protected = true
+	rows[2].Protected = true
 	header, table = listTable(rows, listLayout{isBrief: true}, now)
-	if slices.Index(table[2], safetyCopy) != slices.Index(header, "NOTES") {
-		t.Errorf("a screen with notes names the safety copy in another column: %q", table)
+	if len(table) != 3 || table[2][len(header)-1] != "kept, safety copy" {
+		t.Errorf("a screen does not show that the safety copy is kept: %q", table)
 	}
 }
 
