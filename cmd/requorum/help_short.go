@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const shortHelp = `etcd is down? requorum repair
+const shortHelp = `If etcd is down, run: requorum repair
 
 Backs up etcd, and restores it to any point in time. If you run Patroni or
 Kubernetes, it also checks that they work after a restore.

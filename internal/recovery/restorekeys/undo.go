@@ -51,7 +51,7 @@ func save(ctx context.Context, f *state.Finder, client *cluster.Client, to safet
 	for _, warning := range result.Warnings {
 		f.Say("warning: %s", warning)
 	}
-	f.Say("saved the present state of %s as safety copy %s", keys, result.ID)
+	f.Say("before writing, saved %s as safety copy %s", keys, result.ID)
 	return result.ID, nil
 }
 

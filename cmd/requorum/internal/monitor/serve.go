@@ -48,7 +48,8 @@ After init, it needs no flags. These settings in the configuration file control 
 
 SIGHUP reloads the file; if it is invalid, you get an alert, and the old settings stay.
 
-Without a configuration, give --store; --schedule sets the times. Old backups are then deleted only if you give --keep.
+Without a configuration, give --store; --schedule sets the times. It then keeps all backups, unless --keep sets a
+limit.
 
 To spread the load, a backup starts up to a minute later than scheduled; schedules.jitter changes that limit.
 
