@@ -306,6 +306,17 @@ kill $etcd; wait $etcd || true; rm -r one
 requorum restore dcs --data-dir one`).Exits(t, command.ExitOK, "Restored 2 keys")
 }
 
+// A new job begins after etcd has started on a lost disk, so that its own backups do not show the loss.
+func TestRestoreDoubtsALaterStateWithFewKeys(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, earlierSetUp(t)+`
+etcdctl put third before; requorum backup dcs
+kill $etcd; wait $etcd || true; rm -r one
+up one 2379; etcd=$!; for i in 1 2 3 4 5; do etcdctl put empty $i; done; requorum backup new $flags
+kill $etcd; wait $etcd || true; rm -r one
+requorum restore dcs --data-dir one 2>&1`).Exits(t, command.ExitOK, "only 1 key instead of 3", "Restored 3 keys")
+}
+
 // etcd was once created again. No one has accepted that for the old job, which has the later writes all the same.
 func TestRestoreNamesLaterWritesOnAnUnconfirmedLine(t *testing.T) {
 	t.Parallel()

@@ -65,7 +65,7 @@ func (s storedState) isNamedBy(ref state.Ref) bool {
 }
 
 // chooseLater returns the state after own that is most certainly of its etcd, and of these the latest. It returns nil
-// if there is none.
+// if there is none. If that state has less than half of the keys of own, shrunkFrom is their number.
 func chooseLater(own storedState, others []storedState) *storedState {
 	later := slices.DeleteFunc(others, func(s storedState) bool {
 		// An etcd that was emptied can have had a higher revision before.
@@ -75,9 +75,13 @@ func chooseLater(own storedState, others []storedState) *storedState {
 		return nil
 	}
 
-	return new(slices.MaxFunc(later, func(a, b storedState) int {
+	chosen := slices.MaxFunc(later, func(a, b storedState) int {
 		return cmp.Or(cmp.Compare(a.likeness, b.likeness), cmp.Compare(a.revision, b.revision))
-	}))
+	})
+	if 2*chosen.backup.Keys < own.backup.Keys {
+		chosen.shrunkFrom = own.backup.Keys
+	}
+	return &chosen
 }
 
 // findClosedQueue returns the queue of this machine's service if a call by flags may not look into it, and else "".
@@ -125,8 +129,8 @@ func isRefusal(err error) bool {
 }
 
 // RefuseLaterWrites is [WarnOfLaterWrites] for a restore into a data dir, which asks nothing and has no rollback. It
-// only warns of a cluster that is just alike, because many installations from one template can share a store, and if a
-// person has named the backup.
+// only warns of a cluster that is just alike, because many installations from one template can share a store; of a
+// state that has lost most keys; and if a person has named the backup.
 func RefuseLaterWrites(t *Target, plan restore.Plan) error {
 	later, restored := t.laterWrites, plan.Source.Revision
 	if later == nil || later.revision <= restored {
@@ -134,7 +138,8 @@ func RefuseLaterWrites(t *Target, plan restore.Plan) error {
 	}
 
 	useLater := later.offerRestore(t, plan)
-	if later.likeness != setup.Same || namesBackup(plan.Request.At) {
+	isDoubtful := later.likeness != setup.Same || later.shrunkFrom > 0
+	if isDoubtful || namesBackup(plan.Request.At) {
 		const steps = ". To restore the later state instead, empty the data dir, and run"
 		later.warn(t, later.compareWithRestore(restored)+steps, useLater)
 		return nil

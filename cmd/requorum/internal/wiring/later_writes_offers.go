@@ -8,6 +8,7 @@ import (
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // This file has the words and the commands with which a restore offers the later writes of another job.
@@ -79,13 +80,22 @@ func (s storedState) describe() string {
 }
 
 func (s storedState) compareWithRestore(restored int64) string {
-	return fmt.Sprintf("%s, and this restore only %d", s.describe(), restored)
+	return fmt.Sprintf("%s, and this restore only %d%s", s.describe(), restored, s.describeShrinking())
+}
+
+// describeShrinking returns a further sentence if the state may be that of an etcd which has started on a lost disk.
+func (s storedState) describeShrinking() string {
+	if s.shrunkFrom == 0 {
+		return ""
+	}
+	return fmt.Sprintf(". But the later backup has only %s instead of %d, so it is probably from AFTER a loss of data",
+		catalog.Count(s.backup.Keys, "key"), s.shrunkFrom)
 }
 
 // compareWithBackups is for a restore without a plan. Nothing is known then of the members, which can have more.
 func (s storedState) compareWithBackups(t *Target) string {
-	return fmt.Sprintf("%s, and the backups of %q only %d. Unless etcd or a member's disk still has these writes, run",
-		s.describe(), t.Cluster.Name, t.ownRevision)
+	return fmt.Sprintf("%s, and the backups of %q only %d%s. Unless etcd or a member's disk still has these writes, run",
+		s.describe(), t.Cluster.Name, t.ownRevision, s.describeShrinking())
 }
 
 // file returns the name for the exported state. It has the revision, so that no file of an earlier outage is restored.

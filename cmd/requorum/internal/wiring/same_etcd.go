@@ -37,6 +37,7 @@ type storedState struct {
 
 	jobBackups []catalog.Snapshot // see listTaken
 	formerIDs  []string           // see findFormerIDs
+	shrunkFrom int64              // see chooseLater
 	likeness   setup.Likeness     // to the cluster that is restored; see findStatesLike
 }
 
