@@ -328,14 +328,36 @@ grep -q 'ready to serve' one.requorum/start.log; grep -q "(pid $(pgrep -x etcd))
 		Exits(t, command.ExitError, "nothing was changed", "stop commands do not find it")
 }
 
-// etcd has only stopped, and no restore has made a place for its output.
+// etcd has only stopped, and no restore has made a place for its output. A state directory would keep other users out.
 func TestRepairKeepsTheLogOfAStartedEtcd(t *testing.T) {
 	t.Parallel()
 	inPrivate(t, `
 up one 2379; $init; kill $!; wait $! || true
-requorum repair --yes >shown; cat shown
-grep -q 'ready to serve' one.requorum/start.log; grep -q "(pid $(pgrep -x etcd))" shown`).
-		Exits(t, command.ExitOK, "etcd is started on one", "/one.requorum/start.log")
+TMPDIR=$PWD requorum repair --yes >shown; cat shown; test ! -e one.requorum
+grep -q 'ready to serve' $(grep -o '/.*/requorum-start-.*' shown); grep -q "(pid $(pgrep -x etcd))" shown
+
+kill $(pgrep -x etcd); timeout 60 pidwait -x etcd || true
+sed -i "s|^\( *start: .*\) &'$|\1 2>own.log \&'|" requorum.yaml
+TMPDIR=$PWD requorum repair --yes`).Exits(t, command.ExitOK, "etcd is started on one", "/own.log")
+}
+
+// An etcd that root starts writes files that the owner of its data cannot open.
+func TestRepairWarnsOfAStartAsRoot(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+up one 2379; $init; kill $!; wait $! || true; chown -R nobody one
+requorum repair --plan`).Exits(t, command.ExitOK, "warning: one: the start command would run etcd as root")
+}
+
+// Root has restored the etcd of an ordinary user, whose next repair must not end without a remedy.
+func TestRepairAfterTheRestoreOfAnotherUser(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+as='setpriv --reuid nobody --regid nogroup --clear-groups'; chown nobody .
+up one 2379; $as $init; kill $!; wait $! || true; mkdir -m 711 one.requorum
+$as requorum repair --yes 2>&1 || true
+$as mv one.requorum aside; TMPDIR=$PWD $as requorum repair --yes`).
+		Exits(t, command.ExitOK, "another user has restored this member", "is repaired")
 }
 
 // One failed disk must not take etcd's data and all its backups without a warning.

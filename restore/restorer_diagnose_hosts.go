@@ -177,6 +177,8 @@ func addHostProblems(m *decide.Machine, member Member, s State, disk diagnosis.D
 			m.Settings = append(m.Settings, p.Detail)
 		case p.Check == decide.BootCheck:
 			m.Enable = safetext.Command("systemctl", "enable", member.Service.Systemd)
+		case p.Warn && p.Check == "service" && member.Service.Start != "":
+			m.StartWarnings = append(m.StartWarnings, p.Detail)
 		case p.Warn:
 		case p.Check == decide.UnusedDataCheck:
 			m.UnusedData = p.Detail

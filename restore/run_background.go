@@ -3,7 +3,6 @@ package restore
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"slices"
 )
 
@@ -19,7 +18,7 @@ func DescribeBackground(ctx context.Context, members []Placed, started []string)
 		}
 
 		s, err := m.On.Inspect(ctx, InspectRequest{Member: m.Member})
-		if err != nil || s.Marker == "" {
+		if err != nil {
 			return err
 		}
 
@@ -33,11 +32,13 @@ func DescribeBackground(ctx context.Context, members []Placed, started []string)
 	return slices.DeleteFunc(notes, func(note string) bool { return note == "" })
 }
 
-// describeProcess returns the pid of a started etcd, and the file with the output of its command. That file need not
-// be etcd's log, because the command can send the log elsewhere.
+// describeProcess returns what is known of the pid and the output of a started etcd.
 func describeProcess(s State) (text string) {
 	if len(s.Running) == 1 { // other programs can use the data dir, too
 		text = fmt.Sprintf(" (pid %d)", s.Running[0].PID)
 	}
-	return text + ". The output of its start command goes to " + filepath.Join(filepath.Dir(s.Marker), "start.log")
+	if s.OutputFile != "" {
+		text += ", and its output goes to " + s.OutputFile
+	}
+	return text
 }

@@ -223,6 +223,8 @@ type State struct {
 	Inhibited bool      `json:"inhibited"`
 	Marker    string    `json:"marker"` // path of the marker file
 	Running   []Process `json:"running,omitempty"`
+	// OutputFile gets the stderr of an etcd that a start command alone has left running. It is "" if that is no file.
+	OutputFile string `json:"output_file,omitempty"`
 	// Active is the result of the status command, StatusOutput what it printed.
 	Active       bool   `json:"active"`
 	StatusOutput string `json:"status_output,omitempty"`

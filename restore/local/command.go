@@ -81,14 +81,19 @@ func (p *memberDirs) timeout() time.Duration {
 // logPath returns the file with the last output of a command.
 func (c commands) logPath(verb string) string { return filepath.Join(c.state, verb+".log") }
 
-// openLog opens the file for a command's output: in the state directory if that exists, for a person to read.
+// openLog opens the file for a command's output: in the state directory if that exists, for a person to read. It does
+// not create that directory, whose owner is then the only user who can restore the member.
 func (c commands) openLog(verb string) (f *os.File, remove func(), err error) {
 	if _, err := os.Stat(c.state); err == nil && verb != "status" {
 		f, err := os.OpenFile(c.logPath(verb), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
-		return f, func() {}, err
+		return f, func() {}, c.explainClosedState(err)
 	}
 	if f, err = os.CreateTemp("", "requorum-"+verb+"-*"); err != nil {
 		return nil, nil, err
+	}
+
+	if _, isStartOnly := c.service().(startOnly); isStartOnly && verb == "start" {
+		return f, func() {}, nil // etcd continues to write its log there
 	}
 	return f, func() { os.Remove(f.Name()) }, nil
 }

@@ -90,7 +90,7 @@ func (h *Host) inspect(ctx context.Context, p *memberDirs, req restore.InspectRe
 		return s, err
 	}
 	s.Active, s.StatusOutput, s.Exits, s.Running, s.Ports = u.active, u.output, u.exits, u.processes, u.ports
-	s.OtherDir = p.findOtherDir(ctx, u)
+	s.OtherDir, s.OutputFile = p.findOtherDir(ctx, u), p.findOutputFile(u.processes)
 
 	if info, err := os.Stat(p.dbPath(p.unitDir())); err == nil {
 		s.Exists, s.DataBytes = true, info.Size()

@@ -41,7 +41,7 @@ func (p *memberDirs) readLock() (*restore.Lock, error) {
 func (p *memberDirs) withGuard(ctx context.Context, f func() error) error {
 	d, err := os.Open(p.state)
 	if err != nil {
-		return fmt.Errorf("%s: %w", p.member.Name, err)
+		return fmt.Errorf("%s: %w", p.member.Name, p.explainClosedState(err))
 	}
 	defer d.Close()
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
@@ -143,6 +143,15 @@ func (p *memberDirs) makeState() error {
 		return err
 	}
 	return os.Chmod(p.state, 0o711) // whatever the umask
+}
+
+// explainClosedState adds the remedy to an error that means that the state directory is another user's.
+func (p *memberDirs) explainClosedState(err error) error {
+	if !errors.Is(err, os.ErrPermission) {
+		return err
+	}
+	return fmt.Errorf("%w; another user has restored this member: run requorum as that user, or move %s aside if "+
+		"that restore is finished", err, p.state)
 }
 
 // createLock creates the complete lock file, or fails if there is one.

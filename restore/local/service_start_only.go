@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"syscall"
 	"time"
@@ -87,6 +88,24 @@ func (s startOnly) findServers() ([]int, error) {
 		}
 	}
 	return servers, nil
+}
+
+// findOutputFile returns [restore.State].OutputFile.
+func (p *memberDirs) findOutputFile(running []restore.Process) (path string) {
+	if _, isStartOnly := p.service().(startOnly); !isStartOnly || len(running) != 1 {
+		return ""
+	}
+
+	procs.OpenFiles(running[0].PID, func(fd, target string) bool {
+		if fd == "2" {
+			path = target
+		}
+		return path != ""
+	})
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // such as a pipe, or /dev/null
+		return ""
+	}
+	return path
 }
 
 // isDataDirOf reports whether the settings of an etcd name the member's data dir, also in a config file or by default.

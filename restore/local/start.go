@@ -24,10 +24,5 @@ func (h *Host) startOutsideRun(ctx context.Context, p *memberDirs) error {
 	case !s.Stopped():
 		return nil
 	}
-
-	// A member without a service manager has its log there. It must start also if its disk has no room for that.
-	if _, isStartOnly := p.service().(startOnly); isStartOnly {
-		_ = p.makeState()
-	}
 	return p.runStart(ctx)
 }

@@ -29,6 +29,8 @@ type Machine struct {
 	ForcesNewCluster string
 	// TakenPort describes another program that listens on a port of the stopped etcd, or is "".
 	TakenPort string
+	// StartWarnings are what speaks against the member's start command, although it would work.
+	StartWarnings []string
 	// Enable is the command after which etcd starts at a boot, or "" if it does already.
 	Enable string
 

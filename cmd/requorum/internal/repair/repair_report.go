@@ -105,6 +105,21 @@ func (r *repairRun) showRemedy(c diagnosis.Cause) {
 	}
 
 	r.say("Repair: %s.", strings.Join(parts, "; "))
+	if c.Remedy.Action == diagnosis.StartMembers {
+		r.warnOfStarts(c.Members)
+	}
+}
+
+// warnOfStarts prints what speaks against the start commands of members. The plan of a restore does that itself.
+func (r *repairRun) warnOfStarts(names []string) {
+	for _, m := range r.checked.Facts.Members {
+		if m.Machine == nil || !slices.Contains(names, m.Name) {
+			continue
+		}
+		for _, warning := range m.Machine.StartWarnings {
+			r.say("  warning: %s: %s", m.Name, safetext.Line(warning))
+		}
+	}
 }
 
 // reportStarts prints the starts that have succeeded since the last check. The diagnosis names those that have failed.
