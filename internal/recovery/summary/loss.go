@@ -48,8 +48,7 @@ func (w *Writer) describeLaterWrites(s restore.Source) {
 	case !isNewestStored && s.Captured == 0:
 		w.line("  If there were writes after revision %d, they are lost.", s.Revision)
 	case until.After(s.Time):
-		w.line("  The backup service last saw etcd at %s.", Moment(until, w.Now))
-		w.line("  If there were later writes, they are lost.")
+		w.line("  If there were writes after %s, when serve last saw etcd, they are lost.", Moment(until, w.Now))
 	default:
 		w.line("  If there were writes after %s, they are lost.", Moment(until, w.Now))
 	}

@@ -108,7 +108,7 @@ func hasVerifiedData(r restore.Report) bool {
 func (w *Writer) describeData(r restore.Report) {
 	switch isVerified := hasVerifiedData(r); {
 	case isVerified && r.Backup != "":
-		w.line("  ok  checked the restored data, then took backup %s", r.Backup)
+		w.line("  ok  checked the restored data, then took a new backup, %s", r.Backup)
 	case isVerified:
 		w.line("  ok  checked the restored data")
 	case r.Backup != "":

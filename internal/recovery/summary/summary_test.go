@@ -215,7 +215,7 @@ func TestPlanExplainsWhereItsSourceEnds(t *testing.T) {
 		want string
 	}{
 		"busy":     {"", 0, "  If there were writes after 21:07:05 UTC, they are lost."},
-		"idle":     {"", time.Minute, "  The backup service last saw etcd at 21:08:05 UTC.\n  If there were later writes"},
+		"idle":     {"", time.Minute, "  If there were writes after 21:08:05 UTC, when serve last saw etcd, they are lost."},
 		"a moment": {"21:07:05", time.Minute, "  If there were writes after 21:07:05 UTC, they are lost."},
 	} {
 		p, _ := plainRestore(0)
