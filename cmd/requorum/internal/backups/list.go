@@ -123,7 +123,7 @@ func runList(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
 		return partly
 	}
 	a.PrintNote("%s", commonFacts(a, rows))
-	explainNotes(a, rows)
+	explainNotes(a, rows, layout)
 	if len(targets) == 1 {
 		noteDamage(a, snaps)
 		noteLines(a, rows)

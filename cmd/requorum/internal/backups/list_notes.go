@@ -15,8 +15,8 @@ import (
 
 // This file has the lines below the table of list.
 
-// explainNotes prints the meaning of the words in the column NOTES.
-func explainNotes(a *cli.App, rows []listed) {
+// explainNotes prints the meaning of the words in the column NOTES, and the safety copies.
+func explainNotes(a *cli.App, rows []listed, layout listLayout) {
 	explainExpiring(a, rows)
 	explainOldLines(a, rows)
 
@@ -24,11 +24,15 @@ func explainNotes(a *cli.App, rows []listed) {
 		if r.SavedFor == "" {
 			continue
 		}
-		end := ""
+
+		what, end := "a safety copy", ""
+		if layout.hasClusters {
+			what += " of " + cli.ClusterLabel(a, r.Cluster)
+		}
 		if !r.Protected && r.DeleteAt == nil {
 			end = ", kept until " + r.SavedUntil.Format("Jan 2")
 		}
-		a.PrintNote("%s is a safety copy: %s, saved at %s%s", r.ID, safetext.Line(r.SavedFor),
+		a.PrintNote("%s is %s: %s, saved at %s%s", r.ID, what, safetext.Line(r.SavedFor),
 			summary.Moment(r.Time, cli.Now()), end)
 	}
 }

@@ -27,7 +27,7 @@ type listLayout struct {
 func listTable(rows []listed, layout listLayout, now time.Time) (header []string, table [][]string) {
 	all := rows
 	notes := func(r listed) string { return backupNotes(r, all, layout) }
-	if layout.isBrief && !layout.hasClusters {
+	if layout.isBrief {
 		// In a row, a safety copy looks like a backup. [explainNotes] names it below the table.
 		rows = slices.DeleteFunc(slices.Clone(all), func(r listed) bool { return notes(r) == safetyCopy })
 	}
