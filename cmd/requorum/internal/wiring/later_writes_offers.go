@@ -34,8 +34,9 @@ func (s storedState) offerRestore(t *Target, plan restore.Plan) advice.Choice {
 	}
 
 	isChosenByName := t.IsByFlags() && t.Cluster.Path == t.Cluster.Name && config.IsName(s.path)
+	isStateOfConfigured := s.backup.IsFromConfiguration() && !s.isUnconfirmed
 	renamed, canRename := t.RepeatWithOtherCluster(t.Cluster.Name, s.path, dropped...)
-	if canRename && isChosenByName && s.backup.IsFromConfiguration() && !s.isUnconfirmed {
+	if canRename && isChosenByName && isStateOfConfigured {
 		return renamed
 	}
 

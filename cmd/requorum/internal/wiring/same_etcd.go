@@ -58,7 +58,7 @@ func (s storedState) compareWith(own storedState) setup.Likeness {
 	switch {
 	case likeness == setup.AlikeOnLocalhost && setup.ShowTwoEtcds(s.jobBackups, own.jobBackups):
 		return setup.Unlike
-	case likeness == setup.Alike && isUnnamed: // twins in one store would both need a name
+	case likeness == setup.Alike && isUnnamed: // a store has only one such cluster
 		return setup.Same
 	}
 	return likeness
@@ -131,19 +131,25 @@ func findStatesLike(ctx context.Context, own storedState, repos []*repository.Re
 	reading.SetLimit(searchAtOnce)
 	for i, repo := range repos {
 		reading.Go(func() error {
-			finder := state.Load(ctx, repo, cli.Now())
-			found[i] = []storedState{findNewest(ctx, repo, finder, until)}
-			if backup, ok := findUnconfirmed(finder, own, until); ok {
-				unconfirmed := readState(ctx, repo, finder, backup, until)
-				unconfirmed.isUnconfirmed = true
-				found[i] = append(found[i], unconfirmed)
-			}
+			found[i] = findStatesIn(ctx, repo, own, until)
 			return nil
 		})
 	}
 	_ = reading.Wait() // no function returns an error
 
-	states := slices.Concat(found...)
+	return slices.Concat(found...)
+}
+
+// findStatesIn is [findStatesLike] for one repository.
+func findStatesIn(ctx context.Context, repo *repository.Repository, own storedState, until time.Time) []storedState {
+	finder := state.Load(ctx, repo, cli.Now())
+	states := []storedState{findNewest(ctx, repo, finder, until)}
+	if backup, ok := findUnconfirmed(finder, own, until); ok {
+		unconfirmed := readState(ctx, repo, finder, backup, until)
+		unconfirmed.isUnconfirmed = true
+		states = append(states, unconfirmed)
+	}
+
 	for i, s := range states {
 		states[i].likeness = s.compareWith(own)
 	}
