@@ -2,8 +2,6 @@ package setup
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/requorum/requorum/internal/app/config"
@@ -26,19 +24,11 @@ func (d Draft) isBesideEtcd(ctx context.Context, url string) bool {
 
 	dir := absolute(store.File.Path)
 	isBeside, _ := hang.Ask(ctx, hang.In(dir), func() (bool, error) { // the first backup reports a store that hangs
-		place := findExisting(dir)
+		place := disk.NearestExisting(dir)
 		return slices.ContainsFunc(d.found.members, func(m foundMember) bool {
 			isHere := m.host == "" && m.flags != nil
 			return isHere && disk.IsSameDevice(place, m.flags.DataDir)
 		}), nil
 	})
 	return isBeside
-}
-
-// findExisting returns an absolute path if it exists, and else the nearest directory above it that does.
-func findExisting(path string) string {
-	if _, err := os.Stat(path); err == nil || path == filepath.Dir(path) {
-		return path
-	}
-	return findExisting(filepath.Dir(path))
 }

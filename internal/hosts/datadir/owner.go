@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/users"
 )
 
@@ -46,7 +47,7 @@ func chooseOwner(dataDir string) Owner {
 
 	// A new mount point belongs to root, also in a directory of etcd's user.
 	for _, dir := range []string{dataDir, filepath.Dir(dataDir)} {
-		owner := OwnerOf(nearestExisting(dir))
+		owner := OwnerOf(disk.NearestExisting(dir))
 		if owner.uid != rootID {
 			return owner
 		}

@@ -113,7 +113,7 @@ const runAsOwner = "run this command as the user of etcd, or with sudo"
 
 // checkWritable returns an error unless this user can fill or create a directory.
 func checkWritable(dir string) error {
-	existing := nearestExisting(dir)
+	existing := disk.NearestExisting(dir)
 	err := unix.Access(existing, unix.W_OK|unix.X_OK)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
@@ -130,14 +130,6 @@ func checkWritable(dir string) error {
 		return fmt.Errorf("%s belongs to user %s, whose etcd could not open your files: %s", dir, owner, runAsOwner)
 	}
 	return nil
-}
-
-// nearestExisting returns a path if it exists, or else the nearest directory above it that exists.
-func nearestExisting(path string) string {
-	for !exists(path) && path != filepath.Dir(path) {
-		path = filepath.Dir(path)
-	}
-	return path
 }
 
 func exists(path string) bool {

@@ -70,6 +70,16 @@ func IsSameDevice(a, b string) bool {
 	return unix.Stat(a, &one) == nil && unix.Stat(b, &other) == nil && one.Dev == other.Dev
 }
 
+// NearestExisting returns a path if it exists, or else the nearest directory above it that exists.
+func NearestExisting(path string) string {
+	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
+		if _, err := os.Lstat(path); err == nil {
+			break
+		}
+	}
+	return path
+}
+
 // IsInside reports whether path is dir or is below it. It compares only the names, and follows no link.
 func IsInside(path, dir string) bool {
 	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")

@@ -191,14 +191,9 @@ func findUnconfirmed(finder *state.Finder, own storedState, until time.Time) (ca
 
 // listTaken returns the good backups that were taken from a running etcd, in the order of time.
 func listTaken(finder *state.Finder) []catalog.Snapshot {
-	isImport := map[string]bool{}
-	for _, line := range finder.Lines {
-		isImport[line.Line] = line.Source == catalog.LineImport
-	}
-
-	return slices.DeleteFunc(slices.Clone(finder.Snaps), func(s catalog.Snapshot) bool {
-		return isImport[s.Line] || s.Failed()
-	})
+	backups := slices.Clone(finder.Snaps)
+	catalog.Mark(backups, finder.Lines)
+	return slices.DeleteFunc(backups, func(s catalog.Snapshot) bool { return s.Imported || s.Failed() })
 }
 
 // readState returns a backup with the changes that were captured after it, up to until unless that is zero.
