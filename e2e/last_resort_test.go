@@ -45,7 +45,7 @@ func TestPatroniLosesEtcdWhileTheStoreIsAway(t *testing.T) {
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK) // it keeps the old data dir
 	s.lose()
 	bringBack := s.takeAway(s.storeDir())
-	s.run("restore", "dcs", "--empty", "--yes", "-v").
+	s.run("restore", "dcs", "--empty", "--yes").
 		Exits(t, command.ExitRefused, "bring the store back", "--discard-backups")
 	r := s.run("repair", "--yes").Exits(t, command.ExitNothing, "bring the store back", "does not write again")
 	offers := command.Offers(r.Stderr)

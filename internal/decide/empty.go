@@ -97,10 +97,12 @@ func findUnreadableBackups(f Facts, _ Request) (all []Objection) {
 		return nil
 	}
 	if f.Remains.StoreError != "" {
+		choices := EmptyWithoutStore()
 		all = append(all, Objection{
 			What:    "not every store answered, so there may be a backup: " + f.Remains.StoreError,
 			Risk:    "a new, empty etcd has nothing of what the backup has",
-			answers: EmptyWithoutStore(),
+			instead: choices[:1],
+			answers: choices[1:],
 		})
 	}
 	if f.Remains.Unreadable != "" {
