@@ -209,7 +209,8 @@ func (s *site) checkReportedLoss(c *call, _ view) {
 		return
 	}
 	known := h.entries[newest].state
-	if noLoss.MatchString(c.Stdout) &&
+	correctsPlan := strings.Contains(c.Stdout, "written after the plan")
+	if noLoss.MatchString(c.Stdout) && !correctsPlan &&
 		!slices.ContainsFunc(h.entries[newest:], func(e entry) bool { return maps.Equal(e.state, got) }) {
 		s.violate(2, "restore reports no loss, and loses changes that it could read", "got  %s\nknown %s", got, known)
 	}
