@@ -209,9 +209,12 @@ func (s *site) checkReportedLoss(c *call, _ view) {
 		return
 	}
 	known := h.entries[newest].state
-	correctsPlan := strings.Contains(c.Stdout, "written after the plan")
-	if noLoss.MatchString(c.Stdout) && !correctsPlan &&
-		!slices.ContainsFunc(h.entries[newest:], func(e entry) bool { return maps.Equal(e.state, got) }) {
+	promised := newest
+	if strings.Contains(c.Stdout, "written after the plan") { // the plan still vouches for all earlier writes
+		promised = max(0, h.newest(c.sources(c.before)))
+	}
+	if noLoss.MatchString(c.Stdout) &&
+		!slices.ContainsFunc(h.entries[promised:], func(e entry) bool { return maps.Equal(e.state, got) }) {
 		s.violate(2, "restore reports no loss, and loses changes that it could read", "got  %s\nknown %s", got, known)
 	}
 	if found := removedKeys.FindStringSubmatch(c.Stdout); found != nil && !c.disturbed && newest == len(h.entries)-1 {
