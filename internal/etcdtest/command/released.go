@@ -15,17 +15,19 @@ import (
 
 // The commits that count as released. Every later version must open all that they have stored.
 const (
-	FirstRelease  = "5948e9d" // stored format 1
-	SecondRelease = "06bab32"
-	ThirdRelease  = "c4c21d1"  // adds signatures and captured changes
-	FourthRelease = "4ea96c2c" // adds the queue on disk, and the plan formats 6 to 9
-	FifthRelease  = "61705749"
-	SixthRelease  = "fbed5841" // adds the plan formats 10 and 11, and decision files
+	FirstRelease   = "5948e9d" // stored format 1
+	SecondRelease  = "06bab32"
+	ThirdRelease   = "c4c21d1"  // adds signatures and captured changes
+	FourthRelease  = "4ea96c2c" // adds the queue on disk, and the plan formats 6 to 9
+	FifthRelease   = "61705749"
+	SixthRelease   = "fbed5841" // adds the plan formats 10 and 11, and decision files
+	SeventhRelease = "15870995" // adds the plan formats 12 and 13, and sealed fields
 )
 
 // Releases returns the released commits, oldest first.
 func Releases() []string {
-	return []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease, SixthRelease}
+	return []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease, SixthRelease,
+		SeventhRelease}
 }
 
 // ReleasesSince returns one of [Releases], and the commits that were released after it.
