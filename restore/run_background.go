@@ -34,7 +34,7 @@ func DescribeBackground(ctx context.Context, members []Placed, started []string)
 
 // describeProcess returns what is known of the pid and the output of a started etcd.
 func describeProcess(s State) (text string) {
-	if len(s.Running) == 1 { // other programs can use the data dir, too
+	if len(s.Running) == 1 {
 		text = fmt.Sprintf(" (pid %d)", s.Running[0].PID)
 	}
 	if s.OutputFile != "" {

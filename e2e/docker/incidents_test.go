@@ -21,7 +21,7 @@ func TestIncidents(t *testing.T) {
 		s.sh("docker compose down -v")
 		service.awaitOutage()
 		s.try("requorum repair dcs --yes 2>&1 | tr -s '\n ' ' '").Exits(t, 0, "docker compose up --no-start")
-		s.sh("docker compose up --no-start; requorum repair dcs --yes")
+		s.monitored("docker compose up --no-start; requorum repair dcs --yes")
 		s.has("hello", "etcd")
 		s.sh("stat -c %u /var/lib/docker/volumes/app_data/_data/data/{.,member/snap/db}", "1001\n1001\n")
 		service.awaitRecovery()
@@ -31,7 +31,7 @@ func TestIncidents(t *testing.T) {
 		service := s.startService(quorumAlert)
 		s.sh("docker compose down; rm -r volumes; docker compose up --no-start")
 		service.awaitOutage()
-		s.sh("requorum repair dcs --yes")
+		s.monitored("requorum repair dcs --yes")
 		s.has("hello", "etcd")
 		service.awaitRecovery()
 	})
@@ -42,7 +42,7 @@ func TestIncidents(t *testing.T) {
 		s.until("etcdctl endpoint health")
 		service.awaitOutage()
 		r := s.try("requorum repair dcs --yes").Exits(t, command.ExitRefused, "was started empty")
-		s.sh(regexp.MustCompile(`requorum restore .*`).FindString(r.Stdout+r.Stderr) + " --yes")
+		s.monitored(regexp.MustCompile(`requorum restore .*`).FindString(r.Stdout+r.Stderr) + " --yes")
 		s.has("hello", "etcd")
 		service.awaitRecovery()
 	})
@@ -52,7 +52,7 @@ func TestIncidents(t *testing.T) {
 		s.sh("docker compose rm -sf etcd2; docker volume rm app_data2; docker compose up -d")
 		s.put("etcd1", "later")
 		s.until("docker inspect -f '{{.RestartCount}}' app-etcd2-1 | grep -qv '^[0-4]$'")
-		s.sh("requorum repair dcs --yes", "replace-member")
+		s.monitored("requorum repair dcs --yes", "replace-member")
 		s.has("later", three...)
 		service.awaitRecovery()
 	})
@@ -64,7 +64,7 @@ func TestIncidents(t *testing.T) {
 		s.put("etcd1", "later")
 		s.until("docker compose exec -T etcd2 etcdctl endpoint health")
 		s.sh("docker compose stop etcd2; rm -r " + member + "; mv old " + member)
-		s.sh("requorum repair dcs --yes", "tocommit", "replace-member")
+		s.monitored("requorum repair dcs --yes", "tocommit", "replace-member")
 		s.has("later", three...)
 		service.awaitRecovery()
 	})
@@ -74,7 +74,7 @@ func TestIncidents(t *testing.T) {
 		s.put("etcd1", "later")
 		s.sh("docker compose rm -sf etcd2 etcd3; docker volume rm app_data2 app_data3; docker compose up --no-start")
 		service.awaitOutage()
-		s.sh("requorum repair dcs --yes", "etcd1")
+		s.monitored("requorum repair dcs --yes", "etcd1")
 		s.has("later", three...)
 		service.awaitRecovery()
 	})
@@ -90,16 +90,23 @@ func TestIncidents(t *testing.T) {
 			t.Errorf("check does not know that the containers have ended: %s", r)
 		}
 		service.awaitOutage()
-		s.sh("requorum repair dcs --yes", "etcd1")
+		s.monitored("requorum repair dcs --yes", "etcd1")
 		s.has("later", three...)
 		service.awaitRecovery()
 	})
 	t.Run("Docker, stopped containers without a configuration", func(t *testing.T) {
 		s := newSite(t).up("three.yaml", "etcd1")
 		s.sh("docker compose kill")
-		s.sh("requorum repair --yes")
+		s.monitored("requorum repair --yes")
 		s.has("hello", three...)
 	})
+}
+
+// monitored is sh with a loop of `check` beside the script.
+func (s site) monitored(script string, words ...string) {
+	s.Helper()
+	defer command.Loop(s, command.Options{Dir: s.dir}, "bash", "-c", "requorum check")()
+	s.sh(script, words...)
 }
 
 // In the middle of a restore, no start and no new container runs etcd. Afterwards the same command ends the restore.

@@ -95,8 +95,9 @@ var incidents = []incident{
 		check: "the disk of h1 is slow", code: command.ExitError, alert: pager.Outage{Problem: "slow_disk"}},
 }
 
-// TestIncidents types `requorum repair` once in each outage, and compares every member with the ledger. Where only a
-// person can help, no run may begin. The service sends one message for the outage, and one for the recovery.
+// TestIncidents types `requorum repair` once in each outage, beside a loop of `check`, and compares every member with
+// the ledger. Where only a person can help, no run may begin. The service sends one message for the outage, and one for
+// the recovery.
 func TestIncidents(t *testing.T) {
 	t.Parallel()
 	all := slices.Concat(incidents, patroniIncidents)
@@ -133,8 +134,10 @@ func (i incident) play(t *testing.T) string {
 		t.Errorf("a step that cannot wait must come first: %t, in:\n%s", isUrgent, page)
 	}
 	begun := time.Now()
+	stopChecks := command.Loop(t, s.all[0].login(t, s3Login...), "/usr/bin/requorum", "check")
 	r := s.requorum(append([]string{"repair"}, i.flags...)...)
 	took := time.Since(begun)
+	stopChecks()
 	t.Log(r)
 	if len(s.goneRows) > 0 && says(r, "of WAL that the primary lacks") { // the primary had registered a lost position
 		i.code = command.ExitAgents

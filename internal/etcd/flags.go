@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -55,9 +56,11 @@ func (s Settings) HasCorruptCheck() bool {
 // SandboxMark is in the environment of the temporary servers of a drill, so that no search takes them for a cluster.
 const SandboxMark = "REQUORUM_SANDBOX=1"
 
-// IsServerCommand reports whether the arguments, without the program, start a member and not a proxy.
+// IsServerCommand reports whether the arguments, without the program, start a member. A proxy is no member, and
+// neither is `etcd --version FLAGS`, with which an inspection tries the flags.
 func IsServerCommand(args []string) bool {
-	return len(args) == 0 || args[0] != "gateway" && args[0] != "grpc-proxy"
+	isProxy := len(args) > 0 && (args[0] == "gateway" || args[0] == "grpc-proxy")
+	return !isProxy && !slices.Contains(args, "--version")
 }
 
 // serverFlags is only a pattern: parsing with it would change variables of etcd's packages.

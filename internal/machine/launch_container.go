@@ -102,7 +102,7 @@ func commandOfContainer(c docker.Container) (args, env []string, complete bool) 
 func mayStartEtcd(c docker.Container) bool {
 	words := wordsOfContainer(c)
 	if args, _, complete := commandOfContainer(c); complete || len(args) > 0 {
-		return etcd.IsServerCommand(args) && !slices.Contains(args, "--version")
+		return etcd.IsServerCommand(args)
 	}
 	return slices.Contains(c.Config.Env, bitnamiMark) && len(words) > 0 && path.Base(words[len(words)-1]) == "run.sh"
 }

@@ -49,6 +49,9 @@ func IsAlive(pid int) bool {
 // FindOpeners returns the other processes that have a file in dir open.
 func FindOpeners(string) ([]restore.Process, error) { return nil, nil }
 
+// FindDatabaseWriters returns the other processes that have a database in dir open for writing.
+func FindDatabaseWriters(string) ([]restore.Process, error) { return nil, nil }
+
 // OpenFiles finds no files, because only Linux lists them.
 func OpenFiles(int, func(fd, target string) bool) {}
 

@@ -16,23 +16,34 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-// FindUsers returns the other processes that have db or a file in dirs open, and those for which usesOtherwise returns
-// a description. db can be nil.
-func FindUsers(dirs []string, db os.FileInfo, usesOtherwise func(pid int) string) ([]restore.Process, error) {
-	return scan(func(pid int) string {
-		if pid == os.Getpid() {
-			return ""
-		}
-		if how := findOwnFile(pid, dirs, db); how != "" {
+// FindServersOn returns the other processes that run etcd on db or on the files in dirs, and those for which
+// usesOtherwise returns a description. db can be nil. A process that has such a file open runs etcd if it is etcd's
+// server, or writes a raft log, as a program with an embedded etcd does.
+func FindServersOn(dirs []string, db os.FileInfo, usesOtherwise func(pid int) string) ([]restore.Process, error) {
+	anyFile := fileSearch{dirs: dirs, db: db}
+	writtenLog := fileSearch{dirs: dirs, writtenSuffix: ".wal"}
+	return scanOthers(func(pid int) string {
+		how := anyFile.describe(pid)
+		if how != "" && (isServer(pid) || writtenLog.describe(pid) != "") {
 			return how
 		}
 		return usesOtherwise(pid)
 	})
 }
 
+func isServer(pid int) bool {
+	p, ok := readUnchecked(pid)
+	return ok && IsServerProcess(p)
+}
+
 // FindOpeners returns the other processes that have a file in dir open.
 func FindOpeners(dir string) ([]restore.Process, error) {
-	return FindUsers([]string{dir}, nil, func(int) string { return "" })
+	return scanOthers(fileSearch{dirs: []string{dir}}.describe)
+}
+
+// FindDatabaseWriters returns the other processes that have a database in dir open for writing.
+func FindDatabaseWriters(dir string) ([]restore.Process, error) {
+	return scanOthers(fileSearch{dirs: []string{dir}, writtenSuffix: "/snap/db"}.describe)
 }
 
 // FindPrograms returns processes by their command lines, which are not empty.
@@ -59,31 +70,52 @@ func scan(how func(pid int) string) ([]restore.Process, error) {
 	return found, nil
 }
 
-// findOwnFile is findOpenFile without the files of this process, which its child has between fork and exec. Until they
-// are closed, the child has the command line of this process, or none.
-func findOwnFile(pid int, dirs []string, db os.FileInfo) string {
-	how := findOpenFile(pid, dirs, db)
+// scanOthers is scan without this process.
+func scanOthers(how func(pid int) string) ([]restore.Process, error) {
+	return scan(func(pid int) string {
+		if pid == os.Getpid() {
+			return ""
+		}
+		return how(pid)
+	})
+}
+
+// A fileSearch selects open files of a process.
+type fileSearch struct {
+	dirs []string    // files below these match
+	db   os.FileInfo // matches too, also in another mount namespace; can be nil
+	// writtenSuffix, if set, selects only files with this ending that are open for writing.
+	writtenSuffix string
+}
+
+// describe returns which of the files a process has open, or "". It ignores the files of this process, which its child
+// has between fork and exec. Until they are closed, the child has the command line of this process, or none.
+func (s fileSearch) describe(pid int) string {
+	how := s.describeAny(pid)
 	if how == "" || parentOf(pid) != os.Getpid() {
 		return how
 	}
 	if argv := cmdline(pid); len(argv) == 0 || slices.Equal(argv, os.Args) {
 		return ""
 	}
-	return findOpenFile(pid, dirs, db)
+	return s.describeAny(pid)
 }
 
-// findOpenFile returns which file below dirs the process has open. It recognizes db in other mount namespaces too.
-func findOpenFile(pid int, dirs []string, db os.FileInfo) (how string) {
+func (s fileSearch) describeAny(pid int) (how string) {
 	OpenFiles(pid, func(fd, target string) bool {
 		if !strings.HasPrefix(target, "/") {
 			return false
 		}
 		target, deleted := strings.CutSuffix(target, " (deleted)")
-		found := slices.ContainsFunc(dirs, func(d string) bool { return disk.IsInside(target, d) }) &&
+		if s.writtenSuffix != "" && (!strings.HasSuffix(target, s.writtenSuffix) || !isOpenForWriting(pid, fd)) {
+			return false
+		}
+
+		found := slices.ContainsFunc(s.dirs, func(d string) bool { return disk.IsInside(target, d) }) &&
 			(deleted || !isNamesake(pid, fd, target))
-		if !found && db != nil && filepath.Base(target) == "db" {
+		if !found && s.db != nil && filepath.Base(target) == "db" {
 			info, err := os.Stat(fmt.Sprintf("/proc/%d/fd/%s", pid, fd))
-			found = err == nil && os.SameFile(info, db)
+			found = err == nil && os.SameFile(info, s.db)
 		}
 		if found {
 			how = "has " + target + " open"
@@ -91,6 +123,12 @@ func findOpenFile(pid int, dirs []string, db os.FileInfo) (how string) {
 		return found
 	})
 	return how
+}
+
+// isOpenForWriting reports the access mode of a descriptor, which Linux shows as the mode of its link.
+func isOpenForWriting(pid int, fd string) bool {
+	link, err := os.Lstat(fmt.Sprintf("/proc/%d/fd/%s", pid, fd))
+	return err == nil && link.Mode()&0o200 != 0
 }
 
 // isNamesake reports whether an open file of a process in another mount namespace only has the path of a file here.

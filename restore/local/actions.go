@@ -234,7 +234,7 @@ func (p *memberDirs) changedError(detail string) error {
 
 type mover func(u restore.Unit, swap func(a, b string) (bool, error)) error
 
-// swapUnits moves every unit while no process uses it. If a process has opened one meanwhile, it moves them back.
+// swapUnits moves every unit while no etcd uses it. If a writer has opened the database meanwhile, it moves them back.
 func (p *memberDirs) swapUnits(ctx context.Context, j *restore.Journal, move, back mover, begin func() error) error {
 	u, err := p.findUse(ctx)
 	if err != nil {
@@ -259,12 +259,12 @@ func (p *memberDirs) swapUnits(ctx context.Context, j *restore.Journal, move, ba
 			return fmt.Errorf("%s: %w", p.member.Name, err)
 		}
 	}
-	// A process that opened the database meanwhile waits for its lock, with the other paths still to open:
+	// An etcd that opened the database meanwhile waits for its lock, with the other paths still to open:
 	// going on it would run on a mixture. One that opened the dirs which are in place now does no harm here.
 	var intruders []restore.Process
 	for _, unit := range j.Here.Units {
 		for _, away := range []string{unit.Staged, unit.Before} {
-			found, err := machine.FindOpeners(away)
+			found, err := machine.FindDatabaseWriters(away)
 			if err != nil {
 				return fmt.Errorf("%s: look for processes: %w", p.member.Name, err)
 			}

@@ -156,17 +156,17 @@ func rename(from, to string) error {
 	return disk.Sync(filepath.Dir(to))
 }
 
-// lockDB takes etcd's lock on its database, so that no etcd can open it. free is false if another process has the lock.
-// A missing database is free.
+// lockDB takes a shared lock on a database, so that no etcd can open it. free is false if etcd or another writer has
+// the file locked. Readers, such as a check beside a repair, are not in each other's way. A missing database is free.
 func lockDB(path string) (unlock func(), free bool, err error) {
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0) // a FIFO must not block
 	if isMissing(err) {
 		return func() {}, true, nil
 	}
 	if err != nil {
 		return nil, false, err
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB); err != nil {
 		f.Close()
 		if errors.Is(err, unix.EWOULDBLOCK) {
 			return func() {}, false, nil

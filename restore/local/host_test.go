@@ -426,7 +426,7 @@ func TestIntruderInTheExchange(t *testing.T) {
 	}
 	var intruder *exec.Cmd
 	err = p.swapUnits(t.Context(), j, finishExchange, undoExchange, func() error {
-		intruder = exec.Command("/bin/sh", "-c", "exec 3<"+r.member.DataDir+"/member/snap/db; echo open; read wait")
+		intruder = exec.Command("/bin/sh", "-c", "exec 3<>"+r.member.DataDir+"/member/snap/db; echo open; read wait")
 		out, err := intruder.StdoutPipe()
 		if err != nil {
 			return err
@@ -452,8 +452,8 @@ func TestIntruderInTheExchange(t *testing.T) {
 		fmt.Sprint(intruder.Process.Pid)) {
 		t.Fatalf("exchange with an intruder: %v", err)
 	}
-	if s := r.state(); s.Place != restore.PlaceOld || r.db() != "old database" || len(s.Running) == 0 {
-		t.Errorf("place %s, database %q, running %v", s.Place, r.db(), s.Running)
+	if s := r.state(); s.Place != restore.PlaceOld || r.db() != "old database" {
+		t.Errorf("place %s, database %q", s.Place, r.db())
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-// processes returns the other processes that use the member's directories: they have a file in these open, wherever the
-// dirs were renamed to, or are an etcd that names the data dir in its command line or environment.
+// processes returns the processes of etcd on the member's directories: they have a file in these open, wherever the
+// dirs were renamed to, or name the data dir in their command line or environment. Other programs do not count.
 func (p *memberDirs) processes() ([]restore.Process, error) {
 	var dirs []string
 	for _, u := range p.units() {
@@ -19,7 +19,7 @@ func (p *memberDirs) processes() ([]restore.Process, error) {
 		}
 	}
 	db, _ := os.Stat(p.dbPath(p.unitDir()))
-	return machine.FindUsers(dirs, db, p.namesDataDir)
+	return machine.FindServersOn(dirs, db, p.namesDataDir)
 }
 
 // namesDataDir returns how the settings of an etcd process name the data dir, or "".

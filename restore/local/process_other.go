@@ -6,8 +6,7 @@ import "github.com/requorum/requorum/restore"
 
 // Without /proc a member counts as running by its status command, its ports and etcd's lock on its database.
 
-// processes returns the other processes that use the member's directories: they have a file in these open, wherever the
-// dirs were renamed to, or name the data dir in their command line or environment.
+// processes returns one process without a PID if etcd's lock on the member's database is held.
 func (p *memberDirs) processes() ([]restore.Process, error) {
 	unlock, free, err := lockDB(p.dbPath(p.unitDir()))
 	if err != nil {

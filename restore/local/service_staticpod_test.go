@@ -264,7 +264,7 @@ func (r *rig) useDatabase() *exec.Cmd {
 		r.t.Fatal(err)
 	}
 	defer db.Close()
-	return startSleep(r.t, []string{"sleep", "600"}, db)
+	return startSleep(r.t, []string{"etcd", "600"}, db)
 }
 
 // startSleep runs sleep with a command line and open files, until the test ends.
