@@ -41,6 +41,10 @@ func (pl *planner) compareWithKnown(ctx context.Context, plan *Plan, g *groundwo
 	g.facts.Disks = g.o.disks
 	loss := decide.LossOf(g.facts)
 	plan.Effect, plan.Source.Gap, plan.Source.FewLogs = loss.Effect, loss.Gap, loss.FewLogs
+	if g.facts.Cluster.Serves() && (plan.Kind == PlanRestore || pl.DiscardWrites) { // else a write puts the run back
+		plan.Effect.UntilStop = true
+		plan.Effect.Summarize()
+	}
 	hasMajority := g.facts.Cluster.Serves() || history.FindFewLogs(g.o.disks, g.facts.Cluster.Size) == history.FewLogs{}
 	if loss.Extent == decide.CountedWrites && hasMajority {
 		plan.lastState = newest

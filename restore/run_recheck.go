@@ -72,11 +72,11 @@ func (x recheck) checkAgain(ctx context.Context) error {
 // noteInterim adds to the effect of a resumed run that the old cluster has run since the plan.
 func (x recheck) noteInterim(ctx context.Context) {
 	e := x.plan.Effect
-	if !x.resumed || e == nil || e.Later != "" || x.ReplaceHealthy != x.Cluster && !x.DiscardWrites {
+	if !x.resumed || e == nil || e.AfterPlan != "" || x.ReplaceHealthy != x.Cluster && !x.DiscardWrites {
 		return // without a flag, later writes put the run back
 	}
 	if states, _, _ := x.fleet.inspectHosts(ctx, x.plan.Run, false, false); len(x.plan.writtenSince(states)) > 0 {
-		e.Later = "whatever was written after the plan"
+		e.AfterPlan = "whatever was written after the plan"
 		e.Summarize()
 	}
 }
@@ -190,7 +190,7 @@ func (x recheck) refuseOvertaken(ctx context.Context) error {
 
 	e := x.plan.Effect
 	if e != nil {
-		e.Later = fmt.Sprintf("what was written after the plan, up to revision %d or more, which %s keeps",
+		e.AfterPlan = fmt.Sprintf("what was written after the plan, up to revision %d or more, which %s keeps",
 			written.Revision, witness)
 		e.Summarize()
 	}

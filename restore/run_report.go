@@ -276,7 +276,10 @@ func (p *Plan) lostUntil() (until time.Time, basis string) {
 	e := loss.Effect
 	isForked := e != nil && e.Forked
 	isDiskInDoubt := e != nil && p.Source.Kind == "survivor" && e.Doubt+e.Later != ""
+	stop := p.step(StepStop)
 	switch {
+	case e != nil && e.AfterPlan != "" && stop != nil && !stop.Done.IsZero():
+		until, basis = stop.Done, "up to the stop of etcd, because clients wrote after the plan"
 	case loss.Gap != "": // the other members can have served for longer
 		until, basis = p.Started, "the start of this run; "+loss.Gap
 	case p.Live != nil && p.Source.Index > 0 && loss.IsNone():

@@ -18,6 +18,9 @@ func (w *Summary) describeLoss(p Plan) {
 		w.describeLaterWrites(p.Source)
 	}
 	w.describeEffect(loss)
+	if e := loss.Effect; e != nil && e.UntilStop {
+		w.line("  Writes until etcd stops are undone. The old data dirs keep them.")
+	}
 
 	note := p.Source.Note
 	if p.Source.ShortNote != nil {
@@ -66,10 +69,10 @@ func (w *Summary) describeEffect(loss decide.Loss) {
 	e := loss.Effect
 	switch {
 	case e == nil:
-	case e.IsClean() && loss.Extent != decide.CountedWrites: // the comparison has not seen the last writes
+	case e.IsClean() && (loss.Extent != decide.CountedWrites || e.UntilStop): // the last writes were not compared
 	case e.Unknown != "":
 		w.line("  What this undoes %s.", e.Summary)
-	case e.IsEmpty() && e.Later == "" && e.Doubt != "":
+	case e.IsEmpty() && e.Later+e.AfterPlan == "" && e.Doubt != "":
 		if loss.Extent == decide.LaterWrites { // describeLaterWrites has named the loss
 			w.line("  Caution: %s.", e.Doubt)
 		} else {
@@ -79,7 +82,7 @@ func (w *Summary) describeEffect(loss decide.Loss) {
 	case e.LostAfter > 0: // describeLaterWrites has named these writes
 		counted := *e
 		counted.LostAfter = 0
-		if !counted.IsEmpty() || counted.Later != "" {
+		if !counted.IsEmpty() || counted.Later+counted.AfterPlan != "" {
 			w.line("  This %s.", counted.Summarize().Summary)
 		}
 	default:

@@ -169,27 +169,39 @@ type RestoreEffect struct {
 	// LostAfter is the revision of the source if no copy that was compared is known to have the last write; else 0. The
 	// writes after it are lost, and were not counted.
 	LostAfter int64 `json:"lost_after_revision,omitempty"`
+
+	// UntilStop means that the cluster served during the comparison, and that its writes until the stop are undone too.
+	UntilStop bool `json:"undoes_writes_until_stop,omitempty"`
+	// AfterPlan describes the writes that the run has found since its plan, and has undone.
+	AfterPlan string `json:"written_after_plan,omitempty"`
 }
 
-// IsClean reports whether the comparison has succeeded, and has found no difference and no doubt. With LostAfter,
-// that does not prove that nothing is lost.
+// IsClean reports whether the comparison has succeeded, and has found no difference and no doubt. With LostAfter or
+// UntilStop, that does not prove that nothing is lost.
 func (f *RestoreEffect) IsClean() bool {
-	return f.IsEmpty() && !f.Forked && f.Unknown == "" && f.Later == "" && f.Doubt == ""
+	return f.IsEmpty() && !f.Forked && f.Unknown == "" && f.Later == "" && f.AfterPlan == "" && f.Doubt == ""
 }
 
 // Summarize sets the summary, and returns f.
 func (f *RestoreEffect) Summarize() *RestoreEffect {
+	later := f.Later + f.AfterPlan
+	if f.Later != "" && f.AfterPlan != "" {
+		later = f.Later + ", and " + f.AfterPlan
+	}
+
 	switch f.Summary = f.String(); {
 	case f.Unknown != "":
 		f.Summary = "is not known: " + f.Unknown
-	case f.Later != "" && f.IsEmpty():
-		f.Summary = "undoes " + f.Later
-	case f.Later != "":
-		f.Summary += "; and loses " + f.Later
+	case later != "" && f.IsEmpty():
+		f.Summary = "undoes " + later
+	case later != "":
+		f.Summary += "; and loses " + later
 	case f.LostAfter > 0 && f.IsEmpty():
 		f.Summary = fmt.Sprint("loses any writes after revision ", f.LostAfter)
 	case f.LostAfter > 0:
 		f.Summary += fmt.Sprint("; and loses any writes after revision ", f.LostAfter)
+	case f.UntilStop && f.IsEmpty():
+		f.Summary = "undoes the writes until etcd stops, which the old data dirs keep"
 	}
 
 	switch {
