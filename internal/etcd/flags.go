@@ -70,6 +70,7 @@ var serverFlags = sync.OnceValue(func() *flag.FlagSet {
 	set.String("config-file", "", "")
 	set.String("initial-cluster-state", "", "")
 	set.Bool(oldCorruptCheck, false, "")
+	set.Bool("enable-v2", false, "")
 	set.Int("experimental-max-learners", 0, "")
 	return set
 })
@@ -177,6 +178,7 @@ type fileOnly struct {
 	Peer            security `json:"peer-transport-security"`
 	OldMaxLearners  int      `json:"experimental-max-learners"`
 	OldCorruptCheck bool     `json:"experimental-initial-corrupt-check"`
+	EnableV2        bool     `json:"enable-v2"`
 	Gates           string   `json:"feature-gates"`
 }
 
@@ -206,7 +208,7 @@ func ParseConfigFile(data []byte) (Settings, error) {
 		"feature-gates": f.Gates, oldCorruptCheck: fmt.Sprint(f.OldCorruptCheck),
 		"cert-file": f.Client.Cert, "key-file": f.Client.Key, "trusted-ca-file": f.Client.CA,
 		"client-cert-file": f.Client.ClientCert, "client-key-file": f.Client.ClientKey,
-		"auto-tls":       fmt.Sprint(f.Client.Auto),
+		"auto-tls": fmt.Sprint(f.Client.Auto), "enable-v2": fmt.Sprint(f.EnableV2),
 		"peer-cert-file": f.Peer.Cert, "peer-key-file": f.Peer.Key, "peer-trusted-ca-file": f.Peer.CA,
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
