@@ -82,7 +82,7 @@ func (r *Restorer) ReplaceMember(ctx context.Context, name string) (Report, erro
 // Dirs with contents that no backup has are first given to Save, unless DiscardWrites is set. Prune returns a [Refusal]
 // if that fails, and for a run that did not end well, until PruneUnproven allows it.
 func (r *Restorer) Prune(ctx context.Context, run string, dryRun bool) ([]Kept, error) {
-	return r.begin().prune(ctx, run, dryRun)
+	return r.begin().prune(ctx, run, dryRun || r.DryRun)
 }
 
 // Survey asks as a restore does: from here, on the members' own hosts, and members that only the newest backup or the

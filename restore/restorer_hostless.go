@@ -25,7 +25,9 @@ func PlanHostless(ctx context.Context, o Options, c courier) (Plan, error) {
 		return Plan{}, err
 	}
 	p, err := r.planner.planHostless(ctx, &plan, c)
-	if err == nil {
+	if r.DryRun {
+		err = r.endDryRun(ctx, plan, err)
+	} else if err == nil {
 		err = c.Deliver(ctx, plan, p.path)
 	}
 
@@ -54,6 +56,9 @@ func ProveHostless(ctx context.Context, o Options, plan Plan) (Report, error) {
 	r.later = new(r.agentOptions())
 	if err := r.roster.checkHeldAgents(&plan); err != nil {
 		return Report{}, err
+	}
+	if r.DryRun {
+		return Report{}, r.endDryRun(ctx, plan, nil)
 	}
 
 	x := &execution{parts: r.parts, plan: &plan, begun: r.asked, resumed: true}

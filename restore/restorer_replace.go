@@ -22,6 +22,10 @@ func (r *restoration) planReplaceOnly(ctx context.Context, name string) (Plan, e
 
 // replaceMember is [Restorer.ReplaceMember].
 func (r *restoration) replaceMember(ctx context.Context, name string) (Report, error) {
+	if r.DryRun { // planning a real run ends an outdated one
+		plan, err := r.planReplaceOnly(ctx, name)
+		return Report{}, r.endDryRun(ctx, plan, err)
+	}
 	begun := r.Now()
 	one, err := r.onlyMember(name)
 	if err != nil {

@@ -44,6 +44,10 @@ func (r *restoration) planOnly(ctx context.Context) (Plan, error) {
 
 // restore is [Restorer.Run].
 func (r *restoration) restore(ctx context.Context) (Report, error) {
+	if r.DryRun { // planning a real run ends an outdated one, or takes over its files
+		plan, err := r.planOnly(ctx)
+		return Report{}, r.endDryRun(ctx, plan, err)
+	}
 	begun := r.Now()
 	defer r.spool.notePlanning()()
 	r.takeHandover()

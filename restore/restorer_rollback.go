@@ -26,7 +26,9 @@ func (r *restoration) rollback(ctx context.Context, run string) (Report, error) 
 	if err != nil {
 		return Report{}, err
 	}
-	r.spool.removePlanningNotes()
+	if !r.DryRun {
+		r.spool.removePlanningNotes()
+	}
 	plan := last.Plan
 	if plan.Kind == PlanReplace && (plan.abandons() || !plan.reverts()) {
 		return r.rollbackReplacement(ctx, last, begun)

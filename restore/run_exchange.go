@@ -244,7 +244,7 @@ func executeRevert(ctx context.Context, r *parts, plan Plan, resumed bool, begun
 // executeUndo takes the steps that have replaced those of an abandoned run. It asks first, unless they have begun.
 func executeUndo(ctx context.Context, r *parts, plan Plan, resumed bool, begun time.Time) (Report, error) {
 	x := &execution{parts: r, plan: &plan, begun: begun, resumed: resumed}
-	if r.Confirm != nil && !resumed {
+	if r.Confirm != nil && !resumed && !r.DryRun {
 		asked := r.Now()
 		yes, err := r.Confirm(ctx, plan.shown())
 		x.waiting.Person += r.Now().Sub(asked).Seconds()

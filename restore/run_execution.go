@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,6 +81,10 @@ type execution struct {
 // confirm asks the ordinary question and, if the answer is yes, executes the plan.
 func (x *execution) confirm(ctx context.Context) (Report, error) {
 	ctx = waitInFull(ctx)
+	if x.DryRun {
+		err := x.preparer.awaitPrediction(ctx, x.plan, x.prepared)
+		return Report{}, x.giveUp(ctx, x.endDryRun(ctx, *x.plan, err))
+	}
 	if x.Confirm != nil {
 		err := x.preparer.awaitPrediction(ctx, x.plan, x.prepared) // it is part of what is asked about
 		if err == nil {
@@ -106,6 +111,14 @@ func (x *execution) confirm(ctx context.Context) (Report, error) {
 	return x.execute(ctx)
 }
 
+// endDryRun shows a plan unless planning has failed, and returns the error with which a dry run ends.
+func (r *call) endDryRun(ctx context.Context, plan Plan, failure error) error {
+	if failure == nil && r.Confirm != nil {
+		_, failure = r.Confirm(ctx, plan.shown())
+	}
+	return cmp.Or(failure, ErrDeclined)
+}
+
 // waitInFull returns a context in which a silent agent is waited for each time, because a hold must notice at once
 // that a node has returned.
 func waitInFull(ctx context.Context) context.Context { return timeout.WithMemory(ctx, nil) }
@@ -120,9 +133,8 @@ func (x *execution) giveUp(ctx context.Context, reason error) error {
 // execute locks every member, does the steps that are not done, and returns the report.
 func (x *execution) execute(ctx context.Context) (Report, error) {
 	ctx = waitInFull(ctx)
-	if x.DryRun && x.resumed && x.Confirm != nil { // a run that continues has asked no question
-		_, err := x.Confirm(ctx, x.plan.shown())
-		return Report{}, errors.Join(err, ErrDeclined)
+	if x.DryRun {
+		return Report{}, x.endDryRun(ctx, *x.plan, nil)
 	}
 	if x.resumed {
 		x.before = x.plan.seconds()

@@ -38,7 +38,6 @@ type Options struct {
 	DiscardWrites  bool     // a rollback may give up what clients wrote since, and Prune what no backup has
 	WithoutHold    bool     // a rollback may open etcd on the old data dirs, which hold no agents
 	PruneUnproven  bool     // Prune may remove what runs kept that did not end well
-	DryRun         bool     // a rollback changes nothing; its plan is what Confirm is given, and answers with no
 	Resume         bool     // there must be an unfinished run to resume
 	TakeOver       string   // the run whose dead owner's locks may be taken
 	TargetVersion  string   // of the servers; empty: asked on the hosts, else the manifest's
@@ -46,6 +45,10 @@ type Options struct {
 	AgentOptions   agents.Options // Baselines are filled in here
 	AgentDeadline  time.Duration  // for their verdicts, from etcd healthy; default 2 minutes
 	HealthDeadline time.Duration  // for all members to be healthy, from the start; default 2 minutes
+
+	// DryRun makes every operation change nothing. A run gives its plan to Confirm, if that is set, and ends with
+	// [ErrDeclined] whatever the answer is. [Restorer.Prune] returns what it would remove.
+	DryRun bool
 
 	// Commands run when the restored etcd is healthy, except in a sandbox and in a copy.
 	Commands agents.Commands
