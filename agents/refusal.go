@@ -15,6 +15,8 @@ type Refusal struct {
 	Flag string `json:"flag"` // the flag to give, or the alternatives joined by " or "
 	// Offer has the alternatives of Flag as values. It is nil in the refusals of other programs.
 	Offer *message.Offer `json:"choices,omitempty"`
+	// Rule names the rule of requorum that has refused. It can be empty.
+	Rule message.Code `json:"-"`
 	// SharesOffer reports that Offer answers all refusals of a command together, while Flag answers only this refusal.
 	SharesOffer bool `json:"-"`
 	// Configurable reports that the configuration can also answer the question.

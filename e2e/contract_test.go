@@ -118,7 +118,7 @@ func TestJSONContract(t *testing.T) {
 
 	refused := s.run("restore", "dcs", "--yes", "-o", "json").Exits(t, command.ExitRefused).Stdout
 	onlyFields(t, "an error", []byte(refused), words("error"))
-	onlyFields(t, "error", part(t, refused, "error"), words("what where advice code choices"))
+	onlyFields(t, "error", part(t, refused, "error"), words("what where advice code choices rules"))
 	if code := string(part(t, refused, "error", "code")); code != "14" {
 		t.Errorf("the error's code is %s, the exit code 14", code)
 	}
@@ -130,7 +130,8 @@ func TestJSONContract(t *testing.T) {
 
 	s.lose()
 	critical := s.run("check", "dcs", "--wait", "0", "-o", "json").Exits(t, 2).Stdout
-	onlyFields(t, "check.problems", part(t, critical, "problems", "0"), words("severity name what"), "advice", "choices")
+	onlyFields(t, "check.problems", part(t, critical, "problems", "0"), words("severity name what"), "advice", "choices",
+		"repair_runs_first_choice")
 	plan := s.run("restore", "dcs", "--plan", "-o", "json").Exits(t, command.ExitOK).Stdout
 	hasFields(t, "restore --plan", []byte(plan),
 		words("run kind cluster source members checks target_revision ghosts steps")...)

@@ -89,9 +89,10 @@ func (all Problems) MarshalJSON() ([]byte, error) {
 		What     string           `json:"what"`
 		Advice   string           `json:"advice,omitempty"`
 		Offer    *message.Offer   `json:"choices,omitempty"`
+		IsRemedy bool             `json:"repair_runs_first_choice,omitempty"`
 	}
 	return message.MarshalViews(all, func(f message.Finding) view {
-		return view{f.Severity, f.Name, f.What, f.Advice, f.Offer}
+		return view{f.Severity, f.Name, f.What, f.Advice, f.Offer, f.IsRemedy && f.Offer != nil}
 	})
 }
 

@@ -74,7 +74,7 @@ func (d Decision) Refusals() (refusals []agents.Refusal) {
 	for _, f := range d.Objections {
 		if f.Outcome == Refuse {
 			refusals = append(refusals, agents.Refusal{What: f.What, Risk: f.Risk, Flag: f.flags(),
-				Offer: d.Offer, SharesOffer: true})
+				Offer: d.Offer, Rule: f.Rule, SharesOffer: true})
 		}
 	}
 	return refusals

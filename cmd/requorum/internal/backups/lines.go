@@ -85,6 +85,13 @@ func runLines(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, na
 	return err
 }
 
+// changedLine is the JSON contract of lines accept and lines withdraw.
+type changedLine struct {
+	Cluster string `json:"cluster"`
+	Line    string `json:"line"`
+	Result  string `json:"result"` // for a person
+}
+
 // defineChange completes a command with the arguments CLUSTER and LINE.
 func defineChange(env *wiring.Env, change func(check.Target, context.Context, string) (string, error),
 	cmd *cobra.Command) *cobra.Command {
@@ -102,10 +109,15 @@ func defineChange(env *wiring.Env, change func(check.Target, context.Context, st
 			return cli.Usage("cluster %s has no line %s: %s shows them", t.Cluster.Name, args[1],
 				t.Mention("lines", t.Cluster.Name))
 		}
-		if err == nil {
-			fmt.Fprintln(env.Out, result)
-			err = reportEmptyStores(cmd.Context(), t)
+		if err != nil {
+			return err
 		}
+
+		err = reportEmptyStores(cmd.Context(), t)
+		if env.JSON() {
+			return env.PrintResult(changedLine{t.Cluster.Name, args[1], result}, err)
+		}
+		fmt.Fprintln(env.Out, result)
 		return err
 	}
 	return cmd

@@ -72,8 +72,25 @@ func (a *App) report(ctx context.Context, err error) {
 		if offer != nil {
 			fields["advice"], fields["choices"] = cmp.Or(AdviceIn(err), offer.Sentence()), offer
 		}
+		if rules := rulesOf(refusals); len(rules) > 0 {
+			fields["rules"] = rules
+		}
+		if failed, ok := errors.AsType[*restore.ChecksError](err); ok {
+			hasPassed := func(c message.Finding) bool { return c.Severity != message.Critical }
+			fields["checks"] = restore.Checks(slices.DeleteFunc(slices.Clone(failed.Checks), hasPassed))
+		}
 		_ = a.PrintJSON(map[string]any{"error": fields})
 	}
+}
+
+// rulesOf returns the names of the rules that have refused, each once.
+func rulesOf(refusals []agents.Refusal) (rules []message.Code) {
+	for _, r := range refusals {
+		if r.Rule != "" && !slices.Contains(rules, r.Rule) {
+			rules = append(rules, r.Rule)
+		}
+	}
+	return rules
 }
 
 // describeAnswer returns the ways past one refusal. It does not repeat the steps of the first offered choice. offered
