@@ -1,37 +1,46 @@
 package stories
 
 import (
-	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-var lastCommand = regexp.MustCompile(`requorum[\w-]* (?:-c \S+ )?((?:restore|rollback|undo)[a-z-]* dcs .*)\s*$`)
+// An offer is a choice that runs requorum.
+type offer struct {
+	choice
+	args []string
+}
 
-// offers returns the printed commands that change something, as an operator runs them who has read their plans.
-func (c *call) offers() (offers []command.Offer) {
+// allOffers returns the commands in the output of a call, in their order.
+func (c *call) allOffers() (offers []offer) {
+	for _, choice := range c.output.choices() {
+		if args := argsOf(choice.Command.Line); args != nil {
+			offers = append(offers, offer{choice, args})
+		}
+	}
+	return offers
+}
+
+// offers returns the offered commands that change something, as an operator runs them who has read their plans.
+func (c *call) offers() (offers []offer) {
 	if c.Code == command.ExitOK {
 		return nil
 	}
-	printed := command.Offers(c.Stdout + c.Stderr)
-	if len(printed) == 0 && os.Getenv("REQUORUM_STORIES_WITH") != "" {
-		printed = c.offersInProse()
-	}
-	for _, o := range printed {
-		next := call{args: filter(o.Args, func(arg string) bool { return arg != "--plan" && arg != "--dry-run" })}
+	for _, o := range c.allOffers() {
+		next := call{args: filter(o.args, func(arg string) bool { return arg != "--plan" && arg != "--dry-run" })}
 		if (next.changesMembers() || next.name() == "restore-keys") && !next.has("--yes") {
 			next.args = append(next.args, "--yes")
 		}
 		isRepair := next.changesMembers() || slices.Contains([]string{"restore-keys", "lines accept"}, next.name())
 		isAnswer := next.name() == c.name() && c.Code == command.ExitRefused
 		if (isRepair || isAnswer || next.confirmsNewStore()) && !slices.ContainsFunc(next.args, placeholder.MatchString) {
-			offers = append(offers, command.Offer{Intro: o.Intro, Args: next.args})
+			offers = append(offers, offer{o.choice, next.args})
 		}
 	}
 	return offers
@@ -44,75 +53,36 @@ func (c *call) confirmsNewStore() bool {
 
 var placeholder = regexp.MustCompile(`^ID@|FILE$`)
 
-// undo returns the command with which the last line of stdout or stderr ends, or nil.
-func (c *call) undo() []string {
-	for _, output := range []string{c.Stdout, c.Stderr} {
-		if found := lastCommand.FindStringSubmatch(output); found != nil {
-			return append(filter(command.Split(found[1]), func(arg string) bool { return arg != "--yes" }), "--yes")
-		}
-	}
-	return nil
-}
-
 // trueOffers returns the offers of a call that need no step by hand, and whose conditions are true.
-func (s *site) trueOffers(c *call) []command.Offer {
-	return filter(c.offers(), func(o command.Offer) bool {
-		isConditional := strings.Contains(o.Intro, " if: ") || strings.Contains(o.Intro, "only if ")
-		needsStep := strings.Contains(o.Intro, " first: ") || strings.Contains(o.Intro, ", then")
-		return !needsStep && (!isConditional || s.isTrue(o)) && !s.installsClone(o)
-	})
+func (s *site) trueOffers(c *call) []offer {
+	return filter(c.offers(), func(o offer) bool { return o.First == "" && s.isTrue(o) && !s.installsClone(o) })
 }
 
 // installsClone reports whether an offer names a state with writes of a clone. The operator reads that state, because
 // all machines of a story have one host name.
-func (s *site) installsClone(o command.Offer) bool {
-	at := (&call{args: o.Args}).value("--at")
-	if at == "" || s.sites[len(s.sites)-1].name != cloneName {
-		return false
-	}
-
-	keys := command.Run(s.t, command.Options{Dir: s.home}, program, "get", "dcs", "/", "--prefix", "--at", at)
-	return strings.Contains(keys.Stdout, cloneName+"-")
+func (s *site) installsClone(o offer) bool {
+	at := (&call{args: o.args}).value("--at")
+	return at != "" && s.sites[len(s.sites)-1].name == cloneName && s.storedKeys(at).isOfClone()
 }
-
-// isTrue reports whether the condition of an offer is true. This operator wants the newest data of the own cluster, and
-// has given nothing up on purpose.
-func (s *site) isTrue(o command.Offer) bool {
-	switch offered := (call{args: o.Args}); {
-	case offered.has("--other-cluster"), strings.Contains(o.Intro, "on purpose"):
-		return false
-	case offered.has("--fenced"), offered.has("--gone"), strings.Contains(o.Intro, "does not serve"):
-		return !s.serves()
-	case offered.confirmsNewStore():
-		return !s.storeMissing
-	}
-	return slices.ContainsFunc(trueConditions, func(condition string) bool {
-		return strings.Contains(o.Intro, condition)
-	})
-}
-
-// trueConditions hold in every story. Nothing but its data keeps a member from starting.
-var trueConditions = []string{"the run is dead", "the backup is right", "lost data by accident", "data is the cause",
-	"the deletion was a mistake", "split off by mistake", "has backed up this cluster"}
 
 // follow runs an offer of a call. The first true offer of a refused restore must work: this is half of invariant 6.
-func (s *site) follow(c *call, o command.Offer) *call {
+func (s *site) follow(c *call, o offer) *call {
 	first := s.trueOffers(c)
 	mustWork := c.name() == "restore" && c.Code == command.ExitRefused && !c.disturbed &&
-		len(first) > 0 && slices.Equal(first[0].Args, o.Args)
-	next := s.run(o.Args...)
-	if mustWork && !next.done() && !isAskedAboutContents(c, next) && next.Code != -1 {
-		s.violate(6, fmt.Sprint("the first offered command ends with exit ", next.Code), "")
+		len(first) > 0 && slices.Equal(first[0].args, o.args)
+	next := s.run(o.args...)
+	if mustWork && !s.isAskedAboutContents(c, next) && next.Code != -1 {
+		s.compare(offersFailure, !next.done(), "")
 	}
 	return next
 }
 
 // isAskedAboutContents reports whether a restore of a cluster that serves is refused again, because most keys would be
 // lost. The first refusal has fetched no database, and a manifest counts the keys of its own revision only.
-func isAskedAboutContents(first, next *call) bool {
-	isOtherRevision := first.has("--before") || strings.Contains(first.Stderr, "with its captured changes")
-	return isOtherRevision && strings.Contains(first.Stderr, " is healthy: ") && next.Code == command.ExitRefused &&
-		strings.Contains(next.Stderr, ", and the running cluster has ")
+func (s *site) isAskedAboutContents(first, next *call) bool {
+	namesBackup := slices.Contains(s.ids['b'], first.value("--at"))
+	isOtherRevision := first.has("--before") || len(first.before.captured) > 0 && !namesBackup
+	return isOtherRevision && first.output.isRefusedBy("serves") && next.output.isRefusedBy("few-keys")
 }
 
 // checkFirstOffer checks the other half of invariant 6. A person who names a state does not want the newest one.
@@ -126,15 +96,15 @@ func (s *site) checkFirstOffer(c *call, after view) {
 	}
 	first := s.offeredState(offers[0], after)
 	for _, o := range c.offers() {
-		if other := s.offeredState(o, after); first != nil && other != nil && s.losesMore(first, other) {
-			s.violate(6, "the first offered command loses more than another", "first %s\n%v has %s", first, o.Args, other)
+		if other := s.offeredState(o, after); first != nil && other != nil && !maps.Equal(first, other) {
+			s.compare(offersWorseFirst, s.losesMore(first, other), "first %s\n%v has %s", first, o.args, other)
 		}
 	}
 }
 
 // offeredState returns the state of this site that an offered restore installs, or nil if the ledger cannot tell.
-func (s *site) offeredState(o command.Offer, v view) state {
-	offered := &call{args: o.Args}
+func (s *site) offeredState(o offer, v view) state {
+	offered := &call{args: o.args}
 	if offered.name() != "restore" || offered.has("--other-cluster") { // it can have been copied from this site
 		return nil
 	}
@@ -181,23 +151,26 @@ func isMassDeletion(before, after state) bool {
 	return 2*gone > had || gone >= 20 && 4*gone >= had
 }
 
-var lostLog = regexp.MustCompile(`if the log is lost: mkdir (\S+)`)
-
-// confirmLostLog creates the directory that a call has asked for, and reports whether there was one. No member of a
-// story keeps its raft log elsewhere.
+// confirmLostLog creates the directory of a raft log that a call has missed, and reports whether there was one. No
+// member of a story keeps its raft log elsewhere.
 func (s *site) confirmLostLog(c *call) bool {
-	found := lostLog.FindStringSubmatch(c.Stderr)
-	if found != nil {
-		s.note("mkdir %s", found[1])
-		s.must(os.Mkdir(found[1], 0o700))
+	for _, check := range c.output.failure().Checks {
+		if check.Name != "wal dir" {
+			continue
+		}
+		if dir := filepath.Join(s.member(check.Member).DataDir, "member/wal"); !exists(dir) {
+			s.note("mkdir %s", dir)
+			s.must(os.Mkdir(dir, 0o700))
+			return true
+		}
 	}
-	return found != nil
+	return false
 }
 
 // isAskedWhichCluster reports whether a call was refused because two clusters share the name. To the store, a copy that
 // was restored on other machines looks like a move, so only a person knows whose backups are meant.
 func (s *site) isAskedWhichCluster(c *call) bool {
-	offersOther := func(o command.Offer) bool { return slices.Contains(o.Args, "--other-cluster") }
+	offersOther := func(o offer) bool { return slices.Contains(o.args, "--other-cluster") }
 	return len(s.sites) > 1 && c.Code == command.ExitRefused && slices.ContainsFunc(c.offers(), offersOther)
 }
 
@@ -208,7 +181,7 @@ func (s *site) followAdvice() {
 		s.toggleStore() // no printed command can mount a disk
 	}
 	check := func() *call { return s.run("check", "dcs", "--wait", "0") }
-	last, started := check(), false
+	last := check()
 	own := func(c replica) bool { return len(c.state) > 0 && !c.imported && !s.isForeign(c.state) }
 	if !slices.ContainsFunc(s.backups(), own) || last.before.serves && last.Code != 2 {
 		return // nothing to restore from, or no advice to expect
@@ -221,8 +194,7 @@ func (s *site) followAdvice() {
 		if s.isAskedWhichCluster(last) || last.confirmsNewStore() {
 			most = 4
 		}
-		if steps == most {
-			s.violate(4, "the printed commands do not lead to a serving cluster", "after %d commands", most)
+		if s.compare(advisesTooLong, steps == most, "after %d commands", most) {
 			return
 		}
 		if s.confirmLostLog(last) {
@@ -234,19 +206,9 @@ func (s *site) followAdvice() {
 			last = check()
 			next = s.trueOffers(last)
 		}
-		switch start := last.advisesStartByHand(); {
-		case start && !started:
-			s.boot(filter(s.Members, func(m *etcdtest.Member) bool { return exists(m.DataDir) })...)
-			if started = true; broken() {
-				last = check()
-			}
-		case start: // the runbook: restore if the members do not come up
-			last = s.run("restore", "dcs", "--yes")
-		case len(next) > 0:
-			last = s.follow(last, next[0])
-		case broken():
-			s.violate(4, "no command is printed for a cluster that does not serve its data", "")
+		if s.compare(advisesNothing, len(next) == 0 && broken(), "") || len(next) == 0 {
 			return
 		}
+		last = s.follow(last, next[0])
 	}
 }

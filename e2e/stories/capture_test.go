@@ -65,11 +65,12 @@ func (s *site) serve() {
 
 func (s *site) startServe() *call {
 	c := s.start(&call{args: words("serve --listen 127.0.0.1:0"), pause: "capture"})
-	s.await(c, func() bool { return strings.Contains(c.process.Stderr.String(), "saving every change") })
+	s.await(c, func() bool { return strings.Contains(c.process.Stderr.String(), " stream=") }) // a field of the log
 	return c
 }
 
 func (s *site) stopServe(c *call, signal syscall.Signal) {
+	s.compare(endsUnasked, c.hasEnded(), "")
 	c.disturbed, c.signalled, c.resumed = true, true, s.view()
 	s.note("signal %s", unix.SignalName(signal))
 	c.process.Signal(s.t, signal)
@@ -82,7 +83,6 @@ func (s *site) await(c *call, done func() bool) {
 	for deadline := time.Now().Add(5 * time.Second); !done() && time.Now().Before(deadline); {
 		select {
 		case <-c.process.Ended():
-			s.violate(4, "serve ends without a signal", "")
 			return
 		case <-time.After(100 * time.Millisecond):
 		}
@@ -133,8 +133,6 @@ func (s *site) checkCopiedChanges(c *call, after view) {
 	copies := filter(after.backups, func(b replica) bool { return strings.HasPrefix(b.path, store+"/") })
 	copies = append(copies, s.continueBackups(copies, objectsIn(store))...)
 	for _, r := range c.before.captured {
-		if !s.preservesCaptured(copies, r) {
-			s.violate(1, "copy succeeds without captured changes", "%s had %s", r.path, r.state)
-		}
+		s.compare(copiesWithoutChange, !s.preservesCaptured(copies, r), "%s had %s", r.path, r.state)
 	}
 }

@@ -165,8 +165,16 @@ func (s *site) restoreKeys() {
 		reset = nil // these flags need --at
 	}
 	c := s.operate(slices.Concat(words("restore-keys dcs --yes"), keys, at, reset)...)
-	if c.Code == command.ExitOK && !c.disturbed && c.undo() != nil && s.chance(50) {
-		s.finish(s.start(&call{args: c.undo(), undoes: c}))
+	if c.Code == command.ExitOK && !c.disturbed && c.output.Undo != "" && s.chance(50) {
+		s.undo(c)
+	}
+}
+
+// undo runs the command that a restore-keys has offered to undo its writes, if there is one.
+func (s *site) undo(c *call) {
+	if args := argsOf(c.output.Undo); args != nil {
+		args = append(filter(args, func(arg string) bool { return arg != "--yes" }), "--yes")
+		s.finish(s.start(&call{args: args, undoes: c}))
 	}
 }
 

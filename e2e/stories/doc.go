@@ -10,5 +10,6 @@
 //
 // To add an event or a command, add a row to its table. Every command is then also interrupted, repeated and disturbed
 // by events, and must keep the last copy of each write. If it promises more, add a row to the table of judges. A new
-// row changes the story of every seed, so check that fixedSeeds still pass.
+// row changes the story of every seed, so check that fixedSeeds still pass. A judge reads exit codes and JSON
+// (output_test.go). Each of its comparisons has a row in comparisons_test.go, and a step in a tour (tours_test.go).
 package stories

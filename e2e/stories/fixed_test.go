@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"strings"
 	"time"
 )
 
@@ -105,9 +104,7 @@ var fixedStories = map[int]fixedStory{
 		s.hostname = "renamed"
 		s.write(2)
 		s.run("backup", "dcs")
-		if s.run("check", "dcs", "--wait", "0").Code != 0 {
-			s.violate(4, "check is not OK after a rename", "")
-		}
+		s.compare(warnsOfRename, s.run("check", "dcs", "--wait", "0").Code != 0, "")
 		s.restoreOnSuccessor(0, s.current().last().state)
 	}},
 
@@ -122,9 +119,7 @@ var fixedStories = map[int]fixedStory{
 			s.backUpDeletion(30)
 			s.putJobsBack()
 		})
-		if s.checkPromise().Code != 0 {
-			s.violate(8, "check is not OK although the keys that were put back are stored", "")
-		}
+		s.compare(warnsOfPutBack, s.checkPromise().Code != 0, "")
 	}},
 	30018: {name: "most of a few keys are deleted", members: 1, do: func(s *site) {
 		s.backUpDeletion(10)
@@ -134,6 +129,11 @@ var fixedStories = map[int]fixedStory{
 		s.captureDuring(func() { s.deletePrefix("/") })
 		s.settle("runs acknowledge")
 	}},
+
+	tourOfOutages: {name: "a tour of outages", members: 1, do: (*site).tourOutages},
+	tourOfDoubts:  {name: "a tour of doubts", members: 1, do: (*site).tourDoubts},
+	tourOfMembers: {name: "a tour of members", members: 3, do: (*site).tourMembers},
+	tourOfCapture: {name: "a tour of capture", members: 1, hasCapture: true, do: (*site).tourCapture},
 }
 
 // backUpDeletion takes a backup before and after the deletion of so many new keys.
@@ -157,11 +157,10 @@ func (s *site) restoreOnSuccessor(offer int, want state) {
 	s.hostname = "successor"
 
 	offers := s.run("repair", "dcs", "--yes").offers()
-	if len(offers) != 2 {
-		s.violate(4, "a restore does not ask which of two machines had this cluster", "")
+	if s.compare(guessesMachine, len(offers) != 2, "") {
 		return
 	}
-	s.run(offers[offer].Args...)
+	s.run(offers[offer].args...)
 	s.checkServes(want)
 }
 
@@ -176,9 +175,7 @@ func (s *site) giveUpMissedWrites() {
 	s.run("expire", "dcs", "--now", "--yes", "--accept-unusual")
 
 	s.run("runs", "acknowledge", "dcs", "writes@"+missed)
-	if s.run("check", "dcs", "--wait", "0").Code != 0 {
-		s.violate(4, "check is not OK after missed writes were acknowledged", "")
-	}
+	s.compare(keepsAcknowledged, s.run("check", "dcs", "--wait", "0").Code != 0, "")
 }
 
 // restartOneEmpty loses all disks, and starts one of several members.
@@ -205,9 +202,7 @@ func (s *site) restoreByFirstOffer(want state) {
 // checkServes checks that the cluster serves exactly this state.
 func (s *site) checkServes(want state) {
 	got := s.current().last().state
-	if !s.serves() || !maps.Equal(got, want) {
-		s.violate(6, "the offered commands lose writes that can be read", "got  %s\nwant %s", got, want)
-	}
+	s.compare(offersLoss, !s.serves() || !maps.Equal(got, want), "got  %s\nwant %s", got, want)
 }
 
 // workAfterCleanUp deletes most keys on purpose, and loses the disks after further writes.
@@ -225,8 +220,7 @@ func (s *site) workAfterCleanUp() {
 	s.run("runs", "acknowledge", "dcs", deletion)
 
 	s.lose(s.Members...)
-	if !s.run("restore", "dcs", "--yes").done() {
-		s.violate(5, "an acknowledged deletion stops a restore", "")
+	if s.compare(stopsAtAcknowledged, !s.run("restore", "dcs", "--yes").done(), "") {
 		return
 	}
 	s.checkServes(want)
@@ -245,10 +239,8 @@ func (s *site) backUpClone() {
 // loseBesideClone stops etcd, and then loses its disk, while the store has the backups of two machines.
 func (s *site) loseBesideClone() {
 	want := s.current().last().state
-	verdict := s.run("check", "dcs", "--wait", "0", "-o", "json").Stdout
-	if !strings.Contains(verdict, "two_writers") || strings.Contains(verdict, "went_back") {
-		s.violate(4, "check does not name a clone that has stored a backup", "")
-	}
+	verdict := s.run("check", "dcs", "--wait", "0").output
+	s.compare(missesClonedBackup, !verdict.hasProblem("two_writers") || verdict.hasProblem("went_back"), "")
 
 	s.crash(s.Members...)
 	s.run("repair", "dcs", "--yes")
@@ -263,9 +255,7 @@ func (s *site) loseBesideClone() {
 func (s *site) loseAfterClone(ownWrites, clonedWrites int) {
 	s.runClone(ownWrites, clonedWrites)
 	want := s.current().last().state
-	if s.run("check", "dcs", "--wait", "0").Code != 2 {
-		s.violate(4, "check is not critical although a clone has stored changes", "")
-	}
+	s.compare(missesClonedChange, s.run("check", "dcs", "--wait", "0").Code != 2, "")
 
 	s.lose(s.Members...)
 	s.followAdvice()

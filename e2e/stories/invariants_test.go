@@ -29,6 +29,8 @@ var judges = []struct {
 }{
 	{"restore", (*site).checkRestoredState},
 	{"restore", (*site).checkReportedLoss},
+	{"restore", (*site).checkRemovedKeys},
+	{"restore", (*site).checkWritesUntilStop},
 	{"restore", (*site).checkReplacement},
 	{"restore", (*site).checkPlainRestore},
 	{"restore", (*site).checkOwnData},
@@ -37,6 +39,7 @@ var judges = []struct {
 	{"restore", (*site).checkChosenSource},
 	{"restore-keys", (*site).checkRestoredKeys},
 	{"restore-keys", (*site).checkOwnData},
+	{"repair", (*site).checkReportedLoss},
 	{"repair", (*site).checkReplacement},
 	{"repair", (*site).checkOwnData},
 	{"repair", (*site).checkRepaired},
@@ -52,20 +55,18 @@ var judges = []struct {
 	{"check", (*site).checkVerdict},
 }
 
+// flagOrCommand finds a way out of a refusal whose JSON is a result, and so has no choices.
 var flagOrCommand = regexp.MustCompile(` --[a-z]|requorum[\w-]* (-c|[a-z-]+ )`)
 
 // judge checks the invariants after a call, and records what the call has allowed or left unfinished.
 func (s *site) judge(c *call) {
 	after := s.view()
-	if strings.Contains(c.Stderr, "goroutine 1 [") {
-		s.violate(4, c.name()+" panics", "")
+	s.compare(panics, strings.Contains(c.Stderr, "goroutine 1 ["), "")
+	if c.Code != -1 {
+		s.compare(printsNoJSON, c.unreadable != nil, "%v", c.unreadable)
 	}
-	refusal := c.Stderr
-	if c.name() == "repair" { // an open question is its result
-		refusal += c.Stdout
-	}
-	if c.Code == command.ExitRefused && !flagOrCommand.MatchString(refusal) {
-		s.violate(4, c.name()+" refuses and names no flag or command", "")
+	if c.Code == command.ExitRefused {
+		s.compare(refusesWithoutWay, len(c.output.choices()) == 0 && !flagOrCommand.MatchString(c.Stderr), "")
 	}
 	s.checkLastCopies(c, after)
 	s.noteGivenUp(c, after)
@@ -80,7 +81,7 @@ func (s *site) judge(c *call) {
 	}
 	switch name := c.name(); {
 	case name == "lines accept":
-		s.accepted = s.accepted || !strings.Contains(c.Stdout+c.Stderr, "needs no confirmation")
+		s.accepted = s.accepted || len(glob(s.dir+"/store*/dcs/lines/*.accepted")) > 0
 	case name == "keep" && (c.has("--release") || c.Code == command.ExitOK && !c.disturbed && !s.storeMissing):
 		s.protected[c.args[2]] = !c.has("--release")
 	case name == "import" || name == "runs prune":
@@ -116,29 +117,22 @@ func (s *site) checkLastCopies(c *call, after view) {
 		return
 	}
 	for _, r := range c.resumed.replicas {
-		switch gone := !slices.ContainsFunc(after.replicas, func(a replica) bool {
+		isKept := slices.ContainsFunc(after.replicas, func(a replica) bool {
 			return a.id == r.id && a.reachable == r.reachable
-		}); {
-		case r.id != "" && gone && s.protected[r.id]:
-			s.violate(1, c.name()+" deletes a protected backup", "%s", r.path)
+		})
+		if r.id != "" && s.protected[r.id] && s.compare(deletesProtected, !isKept, "%s", r.path) {
+			continue
+		}
+		switch {
 		case r.base != "": // no story lasts as long as retention.changes
-			if len(r.state.keys()) > 0 && !s.preservesCaptured(after.replicas, r) {
-				s.violate(1, c.name()+" destroys the last copy of a captured write", "%s had %s", r.path, r.state)
+			if len(r.state.keys()) > 0 {
+				s.compare(destroysCaptured, !s.preservesCaptured(after.replicas, r), "%s had %s", r.path, r.state)
 			}
 		case r.id != "" && (c.name() == "expire" || c.name() == "serve"): // both apply the retention
-		case !s.knows(r.state), r.diverged, len(r.state) == 0:
-		case !s.preserves(after.replicas, r.state):
-			s.violate(1, c.name()+" destroys the last copy of "+s.lostWrites(r, after), "%s had %s", r.path, r.state)
+		case s.knows(r.state) && !r.diverged && len(r.state) > 0:
+			s.compare(destroysWrite, !s.preserves(after.replicas, r.state), "%s had %s", r.path, r.state)
 		}
 	}
-}
-
-// lostWrites describes what only a replica had.
-func (s *site) lostWrites(r replica, after view) string {
-	if slices.ContainsFunc(after.replicas, func(a replica) bool { return maps.Equal(a.state.keys(), r.state.keys()) }) {
-		return "a change of users"
-	}
-	return "a write"
 }
 
 // checkSavedDirs checks that a person can find and read what runs prune has saved.
@@ -146,18 +140,14 @@ func (s *site) checkSavedDirs(c *call, after view) {
 	if c.Code != command.ExitOK || c.disturbed {
 		return
 	}
-	ask := func(args ...string) string {
-		return command.Run(s.t, command.Options{Dir: s.home}, append([]string{program}, args...)...).Stdout
-	}
 	for _, b := range c.newBackups(after) {
-		if !strings.Contains(ask("list", "dcs", "-o", "json"), b.id) {
-			s.violate(1, "list does not show what runs prune has saved", "%s", b.path)
-		}
-		got := ask("get", "dcs", "/", "--prefix", "--at", b.id)
+		var listed []struct{ ID string }
+		s.query(&listed, "list", "dcs")
+		s.compare(hidesSaved, !slices.Contains(listed, struct{ ID string }{b.id}), "%s", b.path)
+
+		got := s.storedKeys(b.id)
 		for key, value := range b.state.keys() {
-			if !strings.Contains(got, key+"\n"+value+"\n") {
-				s.violate(1, "get does not read what runs prune has saved", "%s of %s:\n%s", key, b.path, got)
-			}
+			s.compare(misreadsSaved, got[key] != value, "%s of %s: got %s", key, b.path, got)
 		}
 	}
 }
@@ -169,8 +159,8 @@ func (s *site) continuesOther(c *call) bool {
 
 func (s *site) checkRestoredState(c *call, after view) {
 	got := s.installed(c)
-	if c.done() && !after.serves && !c.disturbed {
-		s.violate(2, "restore succeeds, and the cluster does not serve", "")
+	if c.done() && !c.disturbed {
+		s.compare(leavesDown, !after.serves, "")
 	}
 	if !c.done() || got == nil || s.continuesOther(c) || s.isForeign(got) {
 		return
@@ -180,50 +170,63 @@ func (s *site) checkRestoredState(c *call, after view) {
 		first = s.named(c, c.repeats.before)
 		second = first
 	}
-	if !first.allows(got) && !second.allows(got) {
-		how := first.how
-		if first.keysOnly = true; first.allows(got) {
-			how += " (users)"
-		}
-		s.violate(2, "restore installs another state than "+how, "got  %s\nwant %v", got, first.states)
+	if first.how != "" && second.how != "" {
+		s.compare(installsOtherState, !first.allows(got) && !second.allows(got), "%s\ngot  %s\nwant %v",
+			first.how, got, first.states)
 	}
 	chose := !c.has("--from") && !c.has("--before") && (!c.has("--at") || c.value("--at") == "latest")
-	if h := c.before.history; chose && s.displaces(h, c.before.backups) &&
-		slices.ContainsFunc(h.entries, func(e entry) bool { return maps.Equal(e.state, got) }) {
-		s.violate(2, "restore chooses the history of an empty restart", "got %s", got)
+	if h := c.before.history; chose && s.displaces(h, c.before.backups) {
+		s.compare(choosesEmptyRestart, h.hasSince(0, got), "got %s", got)
 	}
 }
 
-var (
-	noLoss      = regexp.MustCompile(`RPO +0\.0 s|loses nothing`)
-	removedKeys = regexp.MustCompile(`undoes \d+ changes?:(?:.*removes (\d+) key)?`)
-)
-
-// checkReportedLoss compares the report with the newest state that requorum could read.
-func (s *site) checkReportedLoss(c *call, _ view) {
-	got, h := s.installed(c), c.resumed.history
-	newest, readable := h.newest(c.sources(c.resumed)), c.resumed
+// newestReadable returns the index of the newest entry that a complete restore could read, or -1 if the ledger cannot
+// tell what the restore has lost.
+func (s *site) newestReadable(c *call) int {
+	readable := c.resumed
 	readable.disks = filter(readable.disks, c.includes)
-	if !c.done() || got == nil || newest < 0 || len(s.unfinished) > 0 || !s.isClear(readable) || h.origin > restored ||
-		c.resumed.histories != c.before.histories {
+	if !c.done() || s.installed(c) == nil || len(s.unfinished) > 0 || !s.isClear(readable) ||
+		c.resumed.history.origin > restored || c.resumed.histories != c.before.histories {
+		return -1
+	}
+	return c.resumed.history.newest(c.sources(c.resumed))
+}
+
+// checkReportedLoss compares the claims that nothing is lost with the newest state that requorum could read.
+func (s *site) checkReportedLoss(c *call, _ view) {
+	got, h, newest, report := s.installed(c), c.resumed.history, s.newestReadable(c), c.output.report()
+	if newest < 0 {
 		return
 	}
 	known := h.entries[newest].state
-	promised := newest
-	if strings.Contains(c.Stdout, "written after the plan") { // the plan still vouches for all earlier writes
-		promised = max(0, h.newest(c.sources(c.before)))
-	}
-	if noLoss.MatchString(c.Stdout) &&
-		!slices.ContainsFunc(h.entries[promised:], func(e entry) bool { return maps.Equal(e.state, got) }) {
-		s.violate(2, "restore reports no loss, and loses changes that it could read", "got  %s\nknown %s", got, known)
-	}
-	if found := removedKeys.FindStringSubmatch(c.Stdout); found != nil && !c.disturbed && newest == len(h.entries)-1 {
-		reported, _ := strconv.Atoi(found[1])
-		removed := filter(slices.Collect(maps.Keys(known.keys())), func(key string) bool { return got[key] == "" })
-		isPart := strings.Contains(c.Stdout, "and loses what was captured") // stored states are compared by their names
-		if reported != len(removed) && !isPart {
-			s.violate(2, "restore reports a wrong number of removed keys", "it removed %v", removed)
+	if report.Effect.deniesLoss() {
+		promised := newest
+		if report.Effect.AfterPlan != "" { // the plan still vouches for all earlier writes
+			promised = max(0, h.newest(c.sources(c.before)))
 		}
+		s.compare(deniesLoss, !h.hasSince(promised, got), "got   %s\nknown %s", got, known)
+	}
+	if report.RPO != nil && *report.RPO < 0.05 { // it is printed as 0.0
+		s.compare(reportsZeroRPO, !h.hasSince(newest, got), "got   %s\nknown %s", got, known)
+	}
+}
+
+// checkRemovedKeys checks the number of keys that a restore has counted as removed.
+func (s *site) checkRemovedKeys(c *call, _ view) {
+	got, h, e := s.installed(c), c.resumed.history, c.output.Effect
+	if s.newestReadable(c) != len(h.entries)-1 || c.disturbed || e == nil || e.Unknown != "" ||
+		e.difference == (difference{}) || e.Later != "" && len(c.resumed.captured) > 0 { // these changes are not counted
+		return
+	}
+	removed := filter(slices.Collect(maps.Keys(h.last().keys())), func(key string) bool { return got[key] == "" })
+	s.compare(miscountsRemoved, e.Removed != len(removed), "it removed %v", removed)
+}
+
+// checkWritesUntilStop checks that the plan for a serving cluster includes the writes that are still to come.
+func (s *site) checkWritesUntilStop(c *call, _ view) {
+	servedAtPlan := c.before.serves && (!c.disturbed || !c.isTimed())
+	if e := c.output.Effect; servedAtPlan && c.done() && e != nil && len(s.unfinished) == 0 {
+		s.compare(omitsUntilStop, !e.UntilStop, "")
 	}
 }
 
@@ -231,22 +234,22 @@ func (s *site) checkReportedLoss(c *call, _ view) {
 func (s *site) checkReplacement(c *call, _ view) {
 	allowed := func(c *call) bool { return c.has("--replace-healthy") || c.name() == "rollback" }
 	served := c.resumed.history
-	if s.installed(c) == nil || allowed(c) || slices.ContainsFunc(s.unfinished, allowed) ||
-		served.cluster == s.current().cluster || len(served.last().state) == 0 {
+	if allowed(c) || slices.ContainsFunc(s.unfinished, allowed) || len(served.last().state) == 0 {
 		return
 	}
+	isReplaced := s.installed(c) != nil && served.cluster != s.current().cluster
 	switch {
 	case c.before.serves:
-		s.violate(3, "restore replaces a serving cluster", "")
+		s.compare(replacesServing, isReplaced, "")
 	case c.resumed.serves && (c.pause == "question" || !maps.Equal(served.last().state, c.before.history.last().state)):
-		s.violate(3, "restore replaces a cluster that began to serve after the plan", "")
+		s.compare(replacesReturned, isReplaced, "")
 	}
 }
 
 // checkRepaired checks that every member serves after a repair that has reported success.
 func (s *site) checkRepaired(c *call, _ view) {
-	if c.Code == command.ExitOK && !c.disturbed && len(s.majority()) < len(s.Members) {
-		s.violate(4, "repair succeeds, and a member does not serve", "")
+	if c.Code == command.ExitOK && !c.disturbed {
+		s.compare(leavesMemberDown, len(s.majority()) < len(s.Members), "")
 	}
 }
 
@@ -254,26 +257,25 @@ func (s *site) checkRepaired(c *call, _ view) {
 func (s *site) checkPlainRestore(c *call, _ view) {
 	h := c.before.history
 	newest := h.newest(c.sources(c.before))
-	if len(c.args) > 3 || s.unusual || c.before.serves || c.disturbed || newest < 0 || c.Code == command.ExitOK ||
-		c.Code == -1 || c.signalled {
+	if len(c.args) > 3 || s.unusual || c.before.serves || c.disturbed || newest < 0 || c.Code == -1 || c.signalled {
 		return
 	}
 	for _, path := range glob(s.dir + "/store*/dcs/changes/*/*") { // changes behind a gap need a question
 		last, _ := strconv.ParseInt(strings.Split(filepath.Base(path), "-")[0], 10, 64)
-		if last > h.entries[newest].revision && strings.Contains(c.Stderr, "behind the gap") {
+		if last > h.entries[newest].revision && c.output.isRefusedBy("broken-changes") {
 			return
 		}
 	}
 	for i, b := range c.before.backups { // the loss counts even if keys were added after its backup
-		if slices.ContainsFunc(c.before.backups[:i], func(o replica) bool {
-			return len(o.state.keys()) > 2*len(b.state.keys()) && strings.Contains(c.Stderr, b.id) && o.id != b.id
-		}) {
+		isFuller := func(o replica) bool { return len(o.state.keys()) > 2*len(b.state.keys()) && o.id != b.id }
+		if slices.ContainsFunc(c.before.backups[:i], isFuller) &&
+			c.output.isRefusedBy("shrunk-backup", "shrunk-changes", "shrunk-disk") {
 			return
 		}
 	}
 	remaining := len(h.entries[newest].keys())
 	if !slices.ContainsFunc(s.entries(), func(e entry) bool { return len(e.keys()) >= 2*remaining }) {
-		s.violate(5, "restore --yes ends with exit "+strconv.Itoa(c.Code)+" after a plain loss", "")
+		s.compare(failsAfterPlainLoss, c.Code != command.ExitOK, "")
 	}
 }
 
@@ -282,54 +284,53 @@ func (s *site) checkPlainRestore(c *call, _ view) {
 func (s *site) checkOwnData(c *call, after view) {
 	own := func(d replica) bool { return d.member != c.value("--without") && len(d.state.keys()) > 0 }
 	chose := !c.has("--before") && (!c.has("--at") || c.value("--at") == "latest")
-	if s.mixed || !s.isForeign(after.history.last().state) || c.has("--other-cluster") || len(s.unfinished) > 0 ||
+	if len(s.sites) == 1 || s.mixed || c.has("--other-cluster") || len(s.unfinished) > 0 ||
 		!slices.ContainsFunc(c.before.disks, own) || s.accepted && !chose {
 		return
 	}
-	kind := c.name() + " installs data of another cluster"
-	if len(glob(s.dir+"/store*/dcs/lines/*.accepted")) > 0 {
-		kind += " after lines accept"
-	}
-	s.violate(2, kind, "got %s", after.history.last().state)
+	got := after.history.last().state
+	s.compare(installsForeign, s.isForeign(got), "got %s", got)
 }
 
 func (s *site) checkRestoredKeys(c *call, after view) {
 	before, got := c.before.history.last().keys(), after.history.last().keys()
 	if c.undoes != nil {
-		if want := c.undoes.before.history.last().keys(); !maps.Equal(got, want) && after.serves {
-			s.violate(1, "the printed command does not undo restore-keys", "got  %s\nwant %s", got, want)
+		if want := c.undoes.before.history.last().keys(); after.serves {
+			s.compare(undoesWrongly, !maps.Equal(got, want), "got  %s\nwant %s", got, want)
 		}
 		return
 	}
-	if c.Code != command.ExitOK || c.disturbed || !after.serves {
+	if c.disturbed || !after.serves {
+		return
+	}
+	if c.has("--prefix") && c.value("--prefix") == "" {
+		s.compare(takesEmptyPrefix, c.Code == command.ExitOK, "")
+		return
+	}
+	if c.Code != command.ExitOK {
 		return
 	}
 	for key, value := range before {
-		if got[key] != value && c.undo() == nil &&
-			!slices.ContainsFunc(after.backups, func(b replica) bool { return b.state[key] == value }) {
-			s.violate(1, "restore-keys destroys a value without a command that undoes it", "%s was %s", key, value)
-			break
+		if got[key] != value {
+			isStored := slices.ContainsFunc(after.backups, func(b replica) bool { return b.state[key] == value })
+			s.compare(overwritesForGood, c.output.Undo == "" && !isStored, "%s was %s", key, value)
 		}
-	}
-	if c.has("--prefix") && c.value("--prefix") == "" {
-		s.violate(2, "restore-keys takes an empty prefix for all keys", "")
-		return
 	}
 	n := s.named(c, c.before)
 	if !c.has("--at") && len(n.states) > 0 {
 		n = s.namedByDeletion(c, before)
 	}
-	key := c.value("--key")
-	if key != "" && got[key] == "" && !c.has("--exact") && n.how != "" && len(s.sites) == 1 {
-		s.violate(2, "restore-keys ends with exit 0 without the named key", "%s", key)
+	if n.how == "" || len(s.sites) > 1 {
+		return
+	}
+	if key := c.value("--key"); key != "" && !c.has("--exact") {
+		s.compare(omitsNamedKey, got[key] == "", "%s", key)
 	}
 
 	for i, source := range n.states {
 		n.states[i] = c.putBack(source.keys(), before)
 	}
-	if !n.allows(got) && !s.isForeign(got) && len(s.sites) == 1 {
-		s.violate(2, "restore-keys writes another state than "+n.how, "got  %s\nwant %v", got, n.states)
-	}
+	s.compare(putsOtherKeysBack, !n.allows(got), "%s\ngot  %s\nwant %v", n.how, got, n.states)
 }
 
 // namedByDeletion returns the states that restore-keys may find without --at. The ledger does not have every revision
@@ -364,14 +365,11 @@ func (s *site) checkRollback(c *call, _ view) {
 	if !c.done() || got == nil || c.disturbed || len(s.unfinished) > 0 {
 		return
 	}
-	if !slices.ContainsFunc(c.before.replicas, func(r replica) bool { return r.old && maps.Equal(r.state, got) }) &&
-		!s.knows(got) {
-		s.violate(2, "rollback installs a state that no old data dir has", "got %s", got)
-	}
-	if newest := h.newest(c.before.disks); newest > 0 && h.origin == restored && !c.has("--discard-writes") {
-		if last := h.entries[newest].state; !maps.Equal(last, h.entries[0].state) && !maps.Equal(last, got) {
-			s.violate(2, "rollback drops changes without --discard-writes", "got %s\nwas %s", got, last)
-		}
+	isOld := slices.ContainsFunc(c.before.replicas, func(r replica) bool { return r.old && maps.Equal(r.state, got) })
+	s.compare(rollsBackElsewhere, !isOld && !s.knows(got), "got %s", got)
+	if newest := h.newest(c.before.disks); newest >= 0 && h.origin == restored && !c.has("--discard-writes") {
+		last := h.entries[newest].state
+		s.compare(dropsWrites, !maps.Equal(last, h.entries[0].state) && !maps.Equal(last, got), "got %s\nwas %s", got, last)
 	}
 }
 
@@ -381,31 +379,27 @@ func (s *site) checkReplacedMember(c *call, after view) {
 	}
 	want := c.before.history.last().state
 	replaced := func(d replica) bool { return d.member == c.args[2] && maps.Equal(d.state, want) }
-	if !slices.ContainsFunc(after.disks, replaced) {
-		s.violate(2, "replace-member leaves the member without the cluster's state", "want %s", want)
-	}
+	s.compare(replacesWrongly, !slices.ContainsFunc(after.disks, replaced), "want %s", want)
 }
 
 func (s *site) checkBackup(c *call, after view) {
-	want := c.before.history.last().state
 	if c.Code != command.ExitOK || c.disturbed || !c.before.serves || !s.isClear(c.before) ||
-		slices.ContainsFunc(c.newBackups(after), func(b replica) bool { return maps.Equal(b.state, want) }) {
+		len(s.majority()) < len(s.Members) && anyDiverged(after.disks) {
 		return
 	}
-	if len(s.majority()) == len(s.Members) || !anyDiverged(after.disks) {
-		s.violate(2, "backup stores another state than the cluster's", "got  %v\nwant %s",
-			statesOf(c.newBackups(after)), want)
-	}
+	got, want := statesOf(c.newBackups(after)), c.before.history.last().state
+	isStored := slices.ContainsFunc(got, func(st state) bool { return maps.Equal(st, want) })
+	s.compare(storesOtherState, !isStored, "got  %v\nwant %s", got, want)
 }
 
 // checkAlarm checks that check is critical where the operator needs advice.
 func (s *site) checkAlarm(c *call, _ view) {
 	switch {
-	case c.Code == 2 || c.Code == -1:
+	case c.Code == -1:
 	case s.wentBack():
-		s.violate(4, "check is not critical after an empty restart", "")
+		s.compare(missesEmptyRestart, c.Code != 2, "")
 	case s.disagrees():
-		s.violate(4, "check is not critical although members have different data", "")
+		s.compare(missesDivergence, c.Code != 2, "")
 	}
 }
 

@@ -63,7 +63,7 @@ func (s *site) insist(args ...string) {
 	c := s.run(args...)
 	offers := c.offers()
 	if !c.done() && len(offers) > 0 {
-		s.run(offers[0].Args...)
+		s.run(offers[0].args...)
 	}
 }
 

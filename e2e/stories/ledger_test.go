@@ -74,6 +74,11 @@ func (h *history) newest(copies []replica) int {
 	return newest
 }
 
+// hasSince reports whether the entry with an index, or a later one, has a state.
+func (h *history) hasSince(index int, st state) bool {
+	return slices.ContainsFunc(h.entries[index:], func(e entry) bool { return maps.Equal(e.state, st) })
+}
+
 // at returns the state at a revision, or nil if the history does not include the revision.
 func (h *history) at(revision int64) state {
 	for _, e := range slices.Backward(h.entries) {

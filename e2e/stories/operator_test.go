@@ -17,8 +17,8 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-// nameQuestion matches the question for the cluster's name, also that of an earlier version.
-var nameQuestion = regexp.MustCompile(`dcs(",)? to continue`)
+// nameQuestion matches an open line with the cluster's name, which waits for an answer.
+var nameQuestion = regexp.MustCompile(`dcs.*: $`)
 
 // patience is how long the operator waits for a command before killing it.
 const patience = 40 * time.Second
@@ -39,6 +39,8 @@ type call struct {
 	process   *command.Command
 	terminal  *os.File
 	command.Result
+	output     output
+	unreadable error // why stdout is not JSON
 }
 
 // A view is what exists at a site at one moment.
@@ -100,7 +102,7 @@ func (s *site) operate(args ...string) *call {
 		case c.name() == "restore-keys":
 			c.pause = "question"
 		}
-		s.disturb(c)
+		s.disturb(c, s.someEvent)
 	default:
 		s.finish(s.start(c))
 	}
@@ -138,18 +140,27 @@ func (s *site) interrupt(c *call) *call {
 }
 
 // disturb lets an event happen while a command waits at its pause.
-func (s *site) disturb(c *call) {
+func (s *site) disturb(c *call, event func()) {
 	if s.reach(s.start(c)) {
 		if !c.isTimed() { // the children of a stopped process continue
 			s.checkLastCopies(c, s.view())
 		}
-		s.someEvent()
+		event()
 		c.disturbed, c.resumed = true, s.view()
 	}
 	s.finish(c)
 }
 
 func (c *call) isTimed() bool { return strings.HasPrefix(c.pause, "0.") }
+
+func (c *call) hasEnded() bool {
+	select {
+	case <-c.process.Ended():
+		return true
+	default:
+		return false
+	}
+}
 
 // start starts a command.
 func (s *site) start(c *call) *call {
@@ -179,6 +190,9 @@ func (s *site) start(c *call) *call {
 		s.note("run %s %s", s.name, s.quote(args))
 	} else {
 		s.note("pause %s %s %s", c.pause, s.name, s.quote(args))
+	}
+	if c.name() != "serve" {
+		args = slices.Concat(args, asJSON)
 	}
 	c.started = time.Now()
 	c.process = command.Start(s.t, options, append([]string{program}, args...)...)
@@ -224,7 +238,8 @@ func (s *site) finish(c *call) *call {
 		s.comment("the operator lost patience")
 		c.Result = c.process.Kill(s.t)
 	}
-	c.ended = time.Now()
+	c.ended, c.unreadable = time.Now(), decode(c.Stdout, &c.output)
+	s.lastCommand = c.name()
 	s.waitForServiceCommands()
 	s.report(c)
 	s.judge(c)

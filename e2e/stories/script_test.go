@@ -2,6 +2,7 @@ package stories
 
 import (
 	_ "embed"
+	"encoding/json"
 	"fmt"
 	"regexp"
 	"slices"
@@ -60,7 +61,11 @@ var (
 
 // report adds the result of a call to the transcript, and numbers the ids that are new, as the prelude does.
 func (s *story) report(c *call) {
-	s.comment(routine.ReplaceAllString(c.Stderr+c.Stdout, ""))
+	s.comment(routine.ReplaceAllString(c.Stderr, ""))
+	read, err := json.Marshal(c.output)
+	if s.must(err); string(read) != "{}" {
+		s.comment(string(read))
+	}
 	s.comment(fmt.Sprintf("exit %d after %.1f s", c.Code, c.ended.Sub(c.started).Seconds()))
 	for _, pattern := range words("store*/dcs/snapshots/*/*/manifest store*/dcs/lines/* */*/data.requorum/r*") {
 		for _, path := range glob(s.dir + "/" + pattern + ".json") {

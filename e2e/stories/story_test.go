@@ -2,7 +2,6 @@ package stories
 
 import (
 	"cmp"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -44,10 +43,12 @@ type story struct {
 	mixed     bool            // a site has data of the other site
 	unusual   bool            // more has happened than plain losses and complete commands
 
-	databases  map[string]*database // by the content of their files
-	ids        map[byte][]string    // of backups, lines and runs by their first letter, in order of appearance
-	transcript []string
-	violations []string // each kind once
+	databases   map[string]*database // by the content of their files
+	ids         map[byte][]string    // of backups, lines and runs by their first letter, in order of appearance
+	transcript  []string
+	violations  []string // each kind once
+	reached     tally
+	lastCommand string // the name of the call that has ended last
 }
 
 // quiet drops the log of a test, because the transcript has the same facts.
@@ -59,7 +60,7 @@ func (quiet) Logf(string, ...any) {}
 func play(t *testing.T, seed int, steps []step) *story {
 	s := &story{seed: seed, stores: []string{"store1"}, next: map[string][]string{},
 		protected: map[string]bool{}, databases: map[string]*database{}, ids: map[byte][]string{},
-		givenUp: map[string]bool{}, fixed: fixedStories[seed]}
+		givenUp: map[string]bool{}, reached: tally{}, fixed: fixedStories[seed]}
 	if !t.Run("play", func(t *testing.T) {
 		s.t, s.dir, s.random = quiet{t}, t.TempDir(), newRandom(uint64(seed))
 		production := s.addSite("production", cmp.Or(s.fixed.members, pick(s.random, 1, 1, 3)))
@@ -118,15 +119,6 @@ func (s *story) take(st step) {
 	s.note("\n# %s: %s", s.sites[st.site].name, st.name)
 	st.do(s.sites[st.site])
 	s.sites[st.site].observe()
-}
-
-// violate records the violation of an invariant. The kind is the same for all violations with one cause.
-func (s *story) violate(invariant int, kind, format string, args ...any) {
-	kind = fmt.Sprintf("invariant %d, %s", invariant, kind)
-	s.comment("VIOLATION of " + kind + "\n" + fmt.Sprintf(format, args...))
-	if !slices.Contains(s.violations, kind) {
-		s.violations = append(s.violations, kind)
-	}
 }
 
 // shrink removes steps from a story as long as its first kind of violation remains.

@@ -1,7 +1,6 @@
 package stories
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -96,9 +95,7 @@ func (s *site) checkVerdict(c *call, after view) {
 	}
 
 	forgotten := s.findForgotten(after)
-	if len(forgotten) > 0 {
-		s.violate(7, c.name()+" succeeds, and the cluster lacks stored writes", "%v", forgotten)
-	}
+	s.compare(forgetsWrites, len(forgotten) > 0, "%v", forgotten)
 }
 
 // checkWitness checks that a restore reports no loss only if a disk has come as far as its source.
@@ -110,8 +107,8 @@ func (s *site) checkWitness(c *call, _ view) {
 
 	source := slices.IndexFunc(h.entries, func(e entry) bool { return maps.Equal(e.keys(), got.keys()) })
 	hasLost := !maps.Equal(got.keys(), h.last().keys())
-	if hasLost && h.newest(c.before.disks) < source && strings.Contains(c.Stdout, "loses nothing") {
-		s.violate(2, c.name()+" reports no loss without a witness", "got %s\nwas %s", got, h.last().state)
+	if c.output.report().Effect.deniesLoss() {
+		s.compare(deniesLossUnseen, hasLost && h.newest(c.before.disks) < source, "got %s\nwas %s", got, h.last().state)
 	}
 }
 
@@ -119,20 +116,20 @@ func (s *site) checkWitness(c *call, _ view) {
 func (s *site) checkChosenSource(c *call, _ view) {
 	got := s.installed(c)
 	isNamed := slices.ContainsFunc(words("--at --before --from"), c.has)
-	if got == nil || isNamed || len(s.unfinished) > 0 {
+	if isNamed || len(s.unfinished) > 0 {
 		return
+	}
+
+	if len(s.sites) > 1 && s.sites[1].name == cloneName && !s.mixed && s.isForkStored(c.resumed) {
+		s.compare(choosesClone, got.isOfClone(), "got %s", got)
 	}
 
 	wasEverEmpty := slices.ContainsFunc(s.histories[:len(s.histories)-1], func(h *history) bool {
 		return slices.ContainsFunc(h.entries, func(e entry) bool { return len(e.state) == 0 && e.revision > 1 })
 	})
 	isBackedUpEmpty := slices.ContainsFunc(c.resumed.backups, func(b replica) bool { return len(b.state) == 0 })
-
-	switch {
-	case len(got) == 0 && !wasEverEmpty && !isBackedUpEmpty:
-		s.violate(2, c.name()+" installs a disk that was started empty", "")
-	case got.isOfClone() && !s.mixed && s.isForkStored(c.resumed):
-		s.violate(2, c.name()+" installs the writes of a clone without a question", "got %s", got)
+	if got != nil && !wasEverEmpty && !isBackedUpEmpty {
+		s.compare(choosesBlankDisk, len(got) == 0, "")
 	}
 }
 
@@ -157,20 +154,20 @@ func (s *site) checkPromise() *call {
 	}
 
 	s.lose(s.Members...)
-	if repair := s.run("repair", "dcs", "--yes"); !repair.done() && repair.Code != -1 {
-		s.violate(8, fmt.Sprint("check is OK, and then repair --yes ends with exit ", repair.Code), "")
+	if repair := s.run("repair", "dcs", "--yes"); repair.Code != -1 {
+		s.compare(breaksPromise, !repair.done(), "")
 	}
 	return verdict
 }
 
 // settle checks invariant 8 where a restore would ask, and that the offered command with a name ends the problem.
 func (s *site) settle(name string) {
-	offers := command.Offers(s.checkPromise().Stdout)
-	i := slices.IndexFunc(offers, func(o command.Offer) bool { return (&call{args: o.Args}).name() == name })
+	offers := s.checkPromise().allOffers()
+	i := slices.IndexFunc(offers, func(o offer) bool { return (&call{args: o.args}).name() == name })
 	if i >= 0 {
-		s.run(offers[i].Args...)
+		s.run(offers[i].args...)
 	}
-	if s.serves() && (i < 0 || s.run("check", "dcs", "--wait", "0").Code != command.ExitOK) {
-		s.violate(8, "check offers no "+name+" that ends its problem", "")
+	if s.serves() {
+		s.compare(offersNoEnd, i < 0 || s.run("check", "dcs", "--wait", "0").Code != command.ExitOK, "want %s", name)
 	}
 }
