@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -69,4 +70,26 @@ func TestV2Keys(t *testing.T) {
 			s.run("runs", "prune", "dcs", "--discard-writes").Exits(t, command.ExitOK)
 		})
 	}
+}
+
+// No client can use the v2 keys of an etcd that runs without API v2, so they do not stop a repair.
+func TestV2KeysAfterV2IsOff(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Version: etcdtest.V35, ExtraFlags: []string{"--enable-v2"}}})
+	s.writeV2(http.MethodPut, "/old?value=1")
+	s.put(1, 3)
+	s.Stop(t)
+	for _, m := range s.Members {
+		m.Args = slices.DeleteFunc(m.Args, func(arg string) bool { return arg == "--enable-v2" })
+	}
+	s.Start(t)
+	want := s.rows()
+	s.backup()
+	for _, m := range s.Members[1:] {
+		m.Kill(t)
+		m.Wipe(t)
+	}
+	s.run("repair", "--yes").Exits(t, command.ExitOK)
+	etcdtest.MustEqual(t, want, s.rows())
+	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "--discard-writes")
 }

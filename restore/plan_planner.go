@@ -113,7 +113,9 @@ func (pl *planner) completePlan(ctx context.Context, plan *Plan, g *groundwork, 
 	if err := pl.disks.noteDisks(ctx, plan, g.o); err != nil {
 		return err
 	}
-	g.facts.V2Keys = plan.noteV2Keys()
+	if keys := plan.noteV2Keys(); plan.mayServeV2(g.o.states) {
+		g.facts.V2Keys = keys
+	}
 
 	plan.raiseRevision(g.o, db.Whole.Revision)
 	if err := pl.planDatabase(ctx, plan, g, p, db.State); err != nil || pl.CheckPlan == nil {

@@ -350,6 +350,8 @@ type Flags struct {
 	File string `json:"file,omitempty"`
 	// CorruptCheck reports that etcd compares its data with that of its peers at its start.
 	CorruptCheck bool `json:"corrupt_check,omitempty"`
+	// WithoutV2 reports that etcd is known not to serve API v2.
+	WithoutV2 bool `json:"without_v2,omitempty"`
 	// LogFiles are the files among --log-outputs.
 	LogFiles []string `json:"log_files,omitempty"`
 }

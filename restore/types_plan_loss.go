@@ -1,6 +1,8 @@
 package restore
 
 import (
+	"slices"
+
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/storage/catalog"
@@ -44,6 +46,17 @@ func (p *Plan) noteV2Keys() (keys int) {
 		e.Summarize()
 	}
 	return keys
+}
+
+// mayServeV2 reports whether clients may use API v2: the settings of a member do not exclude that, or a member with v2
+// keys on its disk shows no settings.
+func (p *Plan) mayServeV2(states map[string]State) bool {
+	return slices.ContainsFunc(p.Members, func(m Member) bool {
+		if flags := states[m.Name].Flags; flags != nil {
+			return !flags.WithoutV2
+		}
+		return p.Disks[m.Name].V2Keys > 0
+	})
 }
 
 // lacksWitness reports whether the source was compared only with copies that may have missed the last writes.

@@ -131,6 +131,7 @@ func convertSettings(set etcd.Settings, o SettingsOrigin, nameDir DirNamer) (_ *
 		ForceNewCluster: set["force-new-cluster"] == "true",
 		InitialState:    set["initial-cluster-state"],
 		CorruptCheck:    set.HasCorruptCheck(),
+		WithoutV2:       o.Complete && set["enable-v2"] != "true",
 		AutoTLS:         set["auto-tls"] == "true" && set["cert-file"] == "",
 		ClientCA:        o.locateFile(set["trusted-ca-file"]),
 	}

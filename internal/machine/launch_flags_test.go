@@ -43,7 +43,7 @@ peer-transport-security:
 				ListenPeer: []string{"https://10.0.0.1:2380", "https://127.0.0.1:2380"},
 				TLSFiles:   []string{"/etc/etcd/server.pem", "/etc/etcd/peer.pem"}}},
 	} {
-		c.want.Complete = true
+		c.want.Complete, c.want.WithoutV2 = true, true
 		if c.want.From == "" {
 			c.want.From = "x"
 		}
@@ -51,6 +51,31 @@ peer-transport-security:
 		o.addCommand(c.args, c.env, SettingsOrigin{From: "x", Cwd: "/cwd", Complete: true}, AsFound)
 		if got := o.Flags; !reflect.DeepEqual(*got, c.want) || o.Problems != nil {
 			t.Errorf("%s: %+v, want %+v", c.name, *got, c.want)
+		}
+	}
+}
+
+func TestEnabledV2(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "etcd.yaml")
+	if err := os.WriteFile(file, []byte("enable-v2: true\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		args, env             []string
+		isComplete, withoutV2 bool
+	}{
+		{isComplete: true, withoutV2: true},
+		{args: []string{"--enable-v2=false"}, isComplete: true, withoutV2: true},
+		{args: []string{"--enable-v2"}, isComplete: true},
+		{args: []string{"--enable-v2=1"}, isComplete: true},
+		{args: []string{"--config-file", file}, isComplete: true},
+		{env: []string{"ETCD_ENABLE_V2=True"}, isComplete: true},
+		{isComplete: false},
+	} {
+		var o Launch
+		o.addCommand(c.args, c.env, SettingsOrigin{From: "x", Complete: c.isComplete}, AsFound)
+		if o.Flags.WithoutV2 != c.withoutV2 {
+			t.Errorf("%+v gives %+v", c, o.Flags)
 		}
 	}
 }

@@ -87,7 +87,7 @@ func TestUnitSettings(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			show(t, systemctlText+c.text)
-			c.want.From, c.want.Program = "unit etcd.service", program
+			c.want.From, c.want.Program, c.want.WithoutV2 = "unit etcd.service", program, c.want.Complete
 			o := LaunchOfUnit(t.Context(), Systemctl{}, "etcd.service", AsFound)
 			if o.Flags == nil || !reflect.DeepEqual(*o.Flags, c.want) {
 				t.Errorf("%+v\nwant %+v", o.Flags, c.want)
