@@ -66,7 +66,7 @@ func findLoss(ctx context.Context, h *history.History, givenUp func(id string) b
 	}
 	full := func(i int) bool {
 		before, _ := read(i)
-		return before.LosesMostKeys(now)
+		return before.LossUntil(now).IsMost()
 	}
 	var loss *keyLoss
 	emptied, step := newest, 1+(len(leaving)-1)/maxCounted

@@ -2,6 +2,17 @@ package history
 
 import "testing"
 
+func TestASingleKeyIsNoLargeLoss(t *testing.T) {
+	one, two := Backup{Keys: 6, LeasedKeys: 5}, Backup{Keys: 7, LeasedKeys: 5}
+	onlyLeased := Backup{Keys: 5, LeasedKeys: 5}
+	if one.LosesMostKeys(onlyLeased) || !one.LossUntil(onlyLeased).IsMost() {
+		t.Error("the loss of one key beside leased ones counts only for retention")
+	}
+	if !one.LosesMostKeys(Backup{}) || !two.LosesMostKeys(onlyLeased) {
+		t.Error("the loss of all keys, or of two, is large")
+	}
+}
+
 func TestGradesOfAKeyLoss(t *testing.T) {
 	for _, c := range []struct {
 		before, after  int64

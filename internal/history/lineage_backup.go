@@ -65,16 +65,23 @@ func (b Backup) LastingKeys() int64 {
 	return b.Keys - b.LeasedKeys - *b.TransientKeys
 }
 
-// LosesMostKeys reports whether a later state has less than half of the backup's keys. Leased and transient keys
-// come and go, and do not count if their number is known for both.
+// LosesMostKeys reports whether a later state has less than half of the backup's lasting keys, so that a mistake is
+// likely. The loss of a single key is ordinary work, as long as any other key remains.
 func (b Backup) LosesMostKeys(later Backup) bool {
+	loss := b.LossUntil(later)
+	return loss.IsMost() && (loss.Lost > 1 || later.Keys == 0)
+}
+
+// LossUntil returns how many of the backup's keys a later state lacks. Leased and transient keys come and go, and do
+// not count if their number is known for both.
+func (b Backup) LossUntil(later Backup) KeyLoss {
 	if b.Leases > 0 && b.LeasedKeys == 0 {
 		later.LeasedKeys = 0
 	}
 	if b.TransientKeys == nil || later.TransientKeys == nil {
 		b.TransientKeys, later.TransientKeys = nil, nil
 	}
-	return LossOfKeys(b.LastingKeys(), later.LastingKeys()).IsMost()
+	return LossOfKeys(b.LastingKeys(), later.LastingKeys())
 }
 
 // Outnumbers reports whether the members of a later backup would be no quorum in the cluster of this one.
