@@ -58,7 +58,7 @@ func Ghosts(kv Reader, configured []Configured, opt Options) (Decision, error) {
 		}
 	}
 	for _, k := range d.timed {
-		d.decideByTime(k)
+		d.decideByTime(k, kv)
 	}
 	for id := range d.removedLeases {
 		if _, exists := kv.Lease(id); exists && !d.keptLeases[id] {
@@ -131,10 +131,10 @@ func (d *decider) applyEdit(k leasedKey, edit Edit, rule *rule) {
 //
 // A key whose lease stays for another key keeps that lease. Its owner can renew the lease, and would not notice that
 // the key has expired.
-func (d *decider) decideByTime(k leasedKey) {
+func (d *decider) decideByTime(k leasedKey, leases LeaseTable) {
 	key := string(k.kv.Key)
 	name, isLock := LockName(k.kv)
-	seconds := d.opt.Timing.keySeconds(k.ttl)
+	seconds := d.opt.Timing.keySeconds(leases, k.kv.Lease)
 	if isLock {
 		seconds = d.opt.Timing.lockSeconds(k.ttl)
 	}

@@ -12,13 +12,17 @@ import (
 	"github.com/requorum/requorum/internal/message"
 )
 
-// holderSeconds limits how long a key stays only because it may be a lock whose holder has renewed it.
+// holderSeconds is the longest TTL that is usual for a lock or a registration. It limits how long a key stays only
+// because it may be a lock whose holder has renewed it.
 const holderSeconds = 600
 
 // Timing is what a restore knows about the time since its state. With the zero value, keys stay for their whole TTL.
 type Timing struct {
 	AgeSeconds      int64 `json:"age_seconds"`      // of the state
 	DowntimeSeconds int64 `json:"downtime_seconds"` // in which no client can have renewed a lease
+	// CheckpointAgeSeconds is the age of the source's table of leases, which a past state does not rewind. If it is nil,
+	// the checkpoints in that table are ignored.
+	CheckpointAgeSeconds *int64 `json:"checkpoint_age_seconds,omitempty"`
 	// IsEarlier means that the operator has chosen an earlier state, whose expired keys must not return.
 	IsEarlier bool `json:"earlier,omitempty"`
 	// IsCopy means that no client relies on the locks of the new cluster, as in a drill.
@@ -26,6 +30,18 @@ type Timing struct {
 	// IsLegacy selects the rule of the plans that have no Timing. Keys with a TTL below an hour are removed unless they
 	// are locks, and the other keys keep their leases.
 	IsLegacy bool `json:"-"`
+}
+
+// TimingAt returns the timing of a state and of its table of leases, from the times at which they were written. A zero
+// time is unknown, and gives no age.
+func TimingAt(now, state, leases time.Time) Timing {
+	age := func(written time.Time) int64 {
+		if written.IsZero() {
+			return 0
+		}
+		return max(0, int64(now.Sub(written).Seconds()))
+	}
+	return Timing{AgeSeconds: age(state), CheckpointAgeSeconds: new(age(leases))}
 }
 
 // legacySeconds is the TTL from which a key keeps its lease under [Timing].IsLegacy.
@@ -40,11 +56,18 @@ func (t Timing) lockSeconds(ttl int64) int64 {
 }
 
 // keySeconds is lockSeconds for any other key. Such a key is either data that expires, or a lock whose holder has
-// renewed the lease until the outage. The database does not show which, so the longer time counts.
-func (t Timing) keySeconds(ttl int64) int64 {
+// renewed the lease until the outage. The database does not show which, so the longer time counts. A checkpoint
+// shortens only the time as data, because a holder can have renewed the lease after it.
+func (t Timing) keySeconds(leases LeaseTable, id int64) int64 {
 	var asData int64
+	ttl, _ := leases.Lease(id)
 	if ttl > endedLeaseTTL {
 		asData = ttl - t.AgeSeconds
+	}
+	if table, ok := leases.(checkpointTable); ok && t.CheckpointAgeSeconds != nil {
+		if remaining, exists := table.RemainingTTL(id); exists {
+			asData = min(asData, remaining-*t.CheckpointAgeSeconds)
+		}
 	}
 	if t.IsEarlier || t.IsCopy {
 		return asData

@@ -3,6 +3,7 @@ package agents_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/agents/agentstest"
@@ -79,5 +80,36 @@ func TestKeysKeepALeaseThatStays(t *testing.T) {
 	d, err := agents.Ghosts(kv, nil, agents.Options{KeepLeased: []string{"/cache/"}})
 	if err != nil || len(d.Edits)+len(d.NewLeases)+len(d.DropLeases) > 0 || d.Locks["/job/a"].Seconds != 90 {
 		t.Errorf("the decision is %+v: %v", d, err)
+	}
+}
+
+// checkpointed is a backup whose leases have 103 s left.
+type checkpointed struct{ *agentstest.Backup }
+
+func (checkpointed) RemainingTTL(int64) (int64, bool) { return 103, true }
+
+func TestCheckpointsShortenOnlyTheTimeOfData(t *testing.T) {
+	const lock, other = "/job/a", "/session"
+	now := time.Now()
+	before := func(seconds time.Duration) time.Time { return now.Add(-seconds * time.Second) }
+	for name, c := range map[string]struct {
+		key       string
+		timing    agents.Timing
+		isEarlier bool
+		want      int64
+	}{
+		"data":              {other, agents.TimingAt(now, before(3), before(3)), true, 100},
+		"data has expired":  {other, agents.TimingAt(now, before(103), before(103)), true, 0},
+		"a past state":      {other, agents.TimingAt(now, before(200), before(3)), true, 100},
+		"it may be a lock":  {other, agents.TimingAt(now, before(3), before(3)), false, 420},
+		"a recognised lock": {lock, agents.TimingAt(now, before(3), before(3)), true, 420},
+		"an earlier plan":   {other, agents.Timing{AgeSeconds: 3}, true, 417},
+	} {
+		c.timing.IsEarlier = c.isEarlier
+		kv := checkpointed{agentstest.NewBackup().Grant(0xa, 420).Put(c.key, "", 0xa)}
+		d, err := agents.Ghosts(kv, nil, agents.Options{Timing: c.timing})
+		if got := d.NewLeases[c.key].TTL; got != c.want || err != nil {
+			t.Errorf("%s: the key stays for %d s, want %d: %v", name, got, c.want, err)
+		}
 	}
 }

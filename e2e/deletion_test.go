@@ -81,7 +81,11 @@ func TestRestoreKeysIgnoresLeasedDeletions(t *testing.T) {
 	s.backup()
 	etcdtest.Put(t, client, "/app/01", "precious")
 	etcdtest.Delete(t, client, "/app/01")
-	s.objectWith(etcdtest.Delete(t, client, "/locks/", clientv3.WithPrefix()))
+	revoked, err := client.Revoke(t.Context(), lease)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.objectWith(revoked.Header.Revision)
 	s.run("restore-keys", "dcs", "--all-keys", "--yes").Exits(t, command.ExitOK)
 	s.expectValue("/app/01", "precious")
 }

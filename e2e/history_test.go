@@ -113,7 +113,7 @@ func TestPutDeletedKeysBack(t *testing.T) {
 	client := s.Client(t)
 	items := etcdtest.FillOptions{Prefix: "/app/items/", Keys: 250}
 	etcdtest.MustFill(t, client, items)
-	etcdtest.Lease(t, client, time.Hour, "/app/items/session")
+	session := etcdtest.Lease(t, client, time.Hour, "/app/items/session")
 	patroni := map[string]string{"initialize": "7368941278412345678", "config": `{"ttl":30,"loop_wait":10,` +
 		`"postgresql":{}}`,
 		"history": `[[1,25165984,"no recovery target specified","2026-12-21T10:00:00+00:00","pg1"]]`}
@@ -160,12 +160,15 @@ func TestPutDeletedKeysBack(t *testing.T) {
 	s.run("diff", "dcs", good, "--prefix", "/app/items/").Exits(t, command.ExitOK, "deleted  "+items.Key(1),
 		"250 deleted")
 
+	if _, err := client.Revoke(t.Context(), session); err != nil {
+		t.Fatal(err)
+	}
 	s.run("restore-keys", "dcs", "--prefix", "/app/", "--at", good).Exits(t, command.ExitUsage, "--yes")
 	s.run("restore-keys", "dcs", "--prefix", "/app/", "--at", good, "--dry-run").Exits(t, command.ExitOK,
 		"would write 249 keys")
 	r := s.run("restore-keys", "dcs", "--prefix", "/app/", "--at", good, "--yes").Exits(t, command.ExitOK,
 		"249 of 249 keys written",
-		"leave      /app/items/session  (leased)", "leave      /app/counter  (changed: --overwrite resets it)")
+		"leave      /app/items/session  (leased", "leave      /app/counter  (changed: --overwrite resets it)")
 	s.run("restore-keys", "dcs", "--prefix", "/app/", "--at", good, "--yes").Exits(t, command.ExitOK,
 		"nothing to write")
 	stop()

@@ -136,8 +136,8 @@ func TestResumedRunKeepsItsRuleForLeases(t *testing.T) {
 			planner.backup()
 			planner.killed("stop", "restore", "dcs", "--yes", "--replace-healthy", "dcs")
 			journals, _ := filepath.Glob(s.states()[0] + "/r*.json")
-			if isNew := strings.Contains(string(read(t, journals[0])), `"format": 13`); isNew != (commit == "") {
-				t.Errorf("the plan has format 13: %t", isNew)
+			if isNew := strings.Contains(string(read(t, journals[0])), `"format": 14`); isNew != (commit == "") {
+				t.Errorf("the plan has format 14: %t", isNew)
 			}
 			if err := os.RemoveAll(s.spool); err != nil {
 				t.Fatal(err)

@@ -87,7 +87,7 @@ func TestPruneComparesContents(t *testing.T) {
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
 	s.fill(50, 200)
 	b := s.backup()
-	etcdtest.Lease(t, s.Client(t), time.Hour, "/app/leader")
+	etcdtest.Lease(t, s.Client(t), 10*time.Minute, "/app/leader")
 	etcdtest.Put(t, s.Client(t), "/registry/leases/kube-system/scheduler", "renewed")
 	s.restore("--at", b.ID, "--replace-healthy", "dcs")
 	s.prune(0)

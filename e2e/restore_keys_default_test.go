@@ -131,11 +131,13 @@ func TestRestoreKeysFailsUnlessNamedKeysAreBack(t *testing.T) {
 	s := newSingleSite(t)
 	client := s.Client(t)
 	s.put(1, 2)
-	etcdtest.Lease(t, client, time.Hour, "/locks/a")
+	lease := etcdtest.Lease(t, client, time.Hour, "/locks/a")
 	at := " --at " + s.backup().ID
 	etcdtest.Put(t, client, "/app/01", "oops")
 	etcdtest.Put(t, client, "/newer", "x")
-	etcdtest.Delete(t, client, "/locks/a")
+	if _, err := client.Revoke(t.Context(), lease); err != nil {
+		t.Fatal(err)
+	}
 	want := s.rows()
 
 	for args, code := range map[string]int{

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/history"
@@ -32,7 +33,7 @@ func (pl *planner) compareWithKnown(ctx context.Context, plan *Plan, g *groundwo
 	}
 	defer file.Close()
 	c := pl.sources.newComparison(g, dbfile.State{File: file, Revision: db.Whole.Revision})
-	c.selected = pl.roster.selection()
+	c.selected, c.timing = pl.roster.selection(), pl.measureTiming(g)
 	var newest *dbfile.Index
 	g.facts.Comparison, newest = c.gatherFacts(ctx, plan, db)
 	if cause := context.Cause(ctx); cause != nil {
@@ -70,7 +71,8 @@ func (c comparison) gatherFacts(ctx context.Context, plan *Plan, db *history.Dat
 	installed := dbfile.State{File: c.own.File, Revision: db.State.Revision}
 	c.noteLaterNodes(ctx, plan, installed, known.State)
 	if err == nil && known.State != installed {
-		found.Effect, err = history.EffectOf(ctx, installed, known.State, c.keeps(c.answers))
+		rule := c.newDataRule(c.answers, c.timing, db.State.Index, known.report.Index)
+		found.Effect, err = history.EffectOf(ctx, installed, known.State, rule)
 	}
 	if err != nil {
 		found.Failure = err.Error()
@@ -111,7 +113,14 @@ func (c comparison) findStoredDoubts(ctx context.Context, known knownState) (dou
 	return doubts
 }
 
-// keeps returns whether a leased key is data, by the configuration and by the answers of a run.
+// newDataRule returns which leased keys of some states are data, by the configuration and by the answers of a run.
+func (r *call) newDataRule(a Answers, timing agents.Timing, states ...agents.Reader) agents.DataRule {
+	o := r.AgentOptions
+	o.KeepLeased, o.DropLeased, o.Timing = a.KeepLeased, a.DropLeased, timing
+	return agents.NewDataRule(r.Agents, o, states...)
+}
+
+// keeps returns whether a key keeps its lease, by the configuration and by the answers of a run.
 func (r *call) keeps(a Answers) func(key string) bool {
 	o := r.AgentOptions
 	o.KeepLeased, o.DropLeased = a.KeepLeased, a.DropLeased
@@ -127,6 +136,7 @@ type comparison struct {
 	*groundwork
 	own      dbfile.State  // all that the source has
 	selected dbfile.Select // the keys for the index of a state that is opened
+	timing   agents.Timing // of the source
 }
 
 func (sf *sourceFinder) newComparison(g *groundwork, own dbfile.State) comparison {

@@ -18,14 +18,22 @@ import (
 
 // planLeases fixes the age of a new plan's source, and the downtime.
 func (pl *planner) planLeases(plan *Plan, g *groundwork) {
-	timing := agents.Timing{DowntimeSeconds: g.o.provenDowntime(max(len(pl.Members), pl.fleet.listed)),
-		IsEarlier: pl.At != "" && pl.At != "latest", IsCopy: pl.Sandbox || pl.Elsewhere != nil}
-	if plan.Live != nil { // it restores the state at the stop, not that of its backup
-		timing = agents.Timing{}
-	} else if written := g.src.writtenAt(); !written.IsZero() {
-		timing.AgeSeconds = max(0, int64(pl.Now().Sub(written).Seconds()))
+	plan.Leases = &leasePlan{}
+	if plan.Live == nil { // a live drill restores the state at the stop, not that of its backup
+		plan.Leases.Timing = pl.measureTiming(g)
 	}
-	plan.Leases = &leasePlan{Timing: timing}
+}
+
+// measureTiming returns the timing of a restore that begins now.
+func (pl *planner) measureTiming(g *groundwork) agents.Timing {
+	written, checkpointed := g.src.writtenAt(), g.src.writtenAt()
+	if g.src.Past {
+		checkpointed = g.src.from.Backup.Time
+	}
+	timing := agents.TimingAt(pl.Now(), written, checkpointed)
+	timing.DowntimeSeconds = g.o.provenDowntime(max(len(pl.Members), pl.fleet.listed))
+	timing.IsEarlier, timing.IsCopy = pl.At != "" && pl.At != "latest", pl.Sandbox || pl.Elsewhere != nil
+	return timing
 }
 
 // writtenAt returns the time of the state. If that is unknown, it returns when the backup or the file was written,

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/history"
@@ -299,14 +300,14 @@ func (d *dirSaver) saveContents(ctx context.Context, of Plan, s history.Disk, di
 // findCopy looks for a backup with the contents of a dir. The earlier values in the history of the dir must be in
 // backups, too. A backup that cannot be read has nothing.
 func (d *dirSaver) findCopy(ctx context.Context, of Plan, s history.Disk, dir *history.Database) dirCopy {
-	unsaved, isKept := "", d.r.keeps(of.Request.Answers)
+	unsaved, rule := "", d.r.newDataRule(of.Request.Answers, agents.Timing{}, dir.Whole.Index)
 	var covered int64 // backups have the history of the dir up to this revision
 	for _, snap := range d.selectBackups(of, s, dir.Whole.Revision) {
-		e, err := d.compare(ctx, snap, dir, &covered, isKept)
+		e, err := d.compare(ctx, snap, dir, &covered, of.Request.Answers)
 		var replaced int64
 		if err == nil && e.IsEmpty() {
 			replaced, err = history.CountReplaced(ctx, dbfile.State{File: dir.File, Revision: dir.Whole.Revision},
-				dir.Whole.CompactRevision, covered, isKept)
+				dir.Whole.CompactRevision, covered, rule)
 		}
 		switch {
 		case err != nil:
@@ -357,7 +358,7 @@ func (d *dirSaver) selectBackups(of Plan, s history.Disk, revision int64) []cata
 // contents of the dir, at the revision of the dir. If the backup has the changes of the dir after the revision covered,
 // compare raises this revision.
 func (d *dirSaver) compare(ctx context.Context, snap catalog.Snapshot, dir *history.Database, covered *int64,
-	isKept func(string) bool) (e history.Effect, err error) {
+	answers Answers) (e history.Effect, err error) {
 	m, err := d.r.Repository.Manifest(ctx, snap)
 	if err != nil {
 		return e, err
@@ -382,13 +383,14 @@ func (d *dirSaver) compare(ctx context.Context, snap catalog.Snapshot, dir *hist
 			*covered = max(*covered, last)
 		}
 	}
+	rule := d.r.newDataRule(answers, agents.Timing{}, dir.Whole.Index, stored.Whole.Index)
 	if old.Revision < m.Revision && old.Revision >= m.CompactRevision {
-		e, err := history.EffectOf(ctx, dbfile.State{File: stored.File, Revision: old.Revision}, old, isKept)
+		e, err := history.EffectOf(ctx, dbfile.State{File: stored.File, Revision: old.Revision}, old, rule)
 		if err != nil || e.IsEmpty() {
 			return e, err
 		}
 	}
-	return history.EffectOf(ctx, dbfile.State{File: stored.File, Revision: m.Revision}, old, isKept)
+	return history.EffectOf(ctx, dbfile.State{File: stored.File, Revision: m.Revision}, old, rule)
 }
 
 // describeChangedKeys returns where a database has changes above a revision, as the end of a sentence, or "".

@@ -75,7 +75,7 @@ func changeWith(c *etcd.Client) func(context.Context, ...agents.Change) (bool, e
 	return func(ctx context.Context, changes ...agents.Change) (bool, error) {
 		var swaps []etcd.Swap
 		for _, ch := range changes {
-			swaps = append(swaps, etcd.Swap(ch))
+			swaps = append(swaps, etcd.Swap{Key: ch.Key, Value: ch.Value, ModRevision: ch.ModRevision})
 		}
 		ok, _, err := c.Swap(ctx, swaps...)
 		return ok, err

@@ -28,7 +28,7 @@ const (
 const (
 	heldFormat  = 3 // the first whose agents elect no leader until the step agents releases them
 	pointFormat = 4 // the first that gives keys a short lease if their own has ended
-	planFormat  = 13
+	planFormat  = 14
 )
 
 // A Plan is everything that a run will do and has done, as data. It is complete before the first change on a host, and

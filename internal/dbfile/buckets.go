@@ -82,7 +82,10 @@ func parseUint64(b []byte) (uint64, error) {
 }
 
 // lease is a row of the lease bucket.
-type lease struct{ ID, TTL int64 }
+type lease struct {
+	ID, TTL      int64
+	RemainingTTL int64 `json:",omitempty"`
+}
 
 func parseLease(k, v []byte) (lease, error) {
 	id, err := parseUint64(k)
@@ -96,7 +99,7 @@ func parseLease(k, v []byte) (lease, error) {
 	if l.ID != int64(id) {
 		return lease{}, fmt.Errorf("holds lease %016x", l.ID)
 	}
-	return lease{ID: l.ID, TTL: l.TTL}, nil
+	return lease{ID: l.ID, TTL: l.TTL, RemainingTTL: l.RemainingTTL}, nil
 }
 
 // bucketHash computes a sha256 over whole buckets. For each bucket, it hashes the byte 'b' and the name, then for each

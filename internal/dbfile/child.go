@@ -113,7 +113,7 @@ type childReply struct {
 
 // read reads messages until the report or a failure arrives. It returns the failure as a *CheckError.
 func (c *childReply) read(r io.Reader) error {
-	index := &Index{sel: c.options.Select, leases: make(map[int64]int64)}
+	index := &Index{sel: c.options.Select, leases: LeaseTable{}}
 	for d := json.NewDecoder(r); ; {
 		var m childMessage
 		if err := d.Decode(&m); err != nil {
@@ -132,7 +132,7 @@ func (c *childReply) read(r io.Reader) error {
 		case len(m.Keys)+len(m.Leases)+len(m.Live) > 0:
 			index.keys, index.live.bits = append(index.keys, m.Keys...), append(index.live.bits, m.Live...)
 			for _, l := range m.Leases {
-				index.leases[l.ID] = l.TTL
+				index.leases[l.ID] = l
 			}
 			c.onProgress()
 		case m.Stage != c.stage || m.Done != c.done:

@@ -29,7 +29,7 @@ type Index struct {
 	revision int64
 	sel      Select
 	keys     []*mvccpb.KeyValue // in key order
-	leases   map[int64]int64    // granted TTL in seconds by lease ID
+	leases   LeaseTable
 
 	encrypted []*mvccpb.KeyValue
 
@@ -62,11 +62,11 @@ func (x *Index) Leased() (n int64) {
 	return n
 }
 
-// Lease returns the granted TTL of a lease in seconds. ok is false if the lease is not in the file.
-func (x *Index) Lease(id int64) (ttlSeconds int64, ok bool) {
-	ttlSeconds, ok = x.leases[id]
-	return ttlSeconds, ok
-}
+// Lease is [LeaseTable.Lease].
+func (x *Index) Lease(id int64) (ttlSeconds int64, ok bool) { return x.leases.Lease(id) }
+
+// RemainingTTL is [LeaseTable.RemainingTTL].
+func (x *Index) RemainingTTL(id int64) (seconds int64, ok bool) { return x.leases.RemainingTTL(id) }
 
 // Leases yields the ID and the granted TTL in seconds of every lease, in the order of IDs.
 func (x *Index) Leases() iter.Seq2[int64, int64] {
@@ -77,7 +77,7 @@ func (x *Index) Leases() iter.Seq2[int64, int64] {
 		}
 		slices.Sort(ids)
 		for _, id := range ids {
-			if !yield(id, x.leases[id]) {
+			if !yield(id, x.leases[id].TTL) {
 				return
 			}
 		}

@@ -545,18 +545,13 @@ func (p *pages) revisions(buckets map[string]bucket) (current, compact int64, er
 // readIndex reads the whole file. The Index contains all leases, all leased keys and the live keys in exact, as they
 // were at the revision last; 0 means the newest one.
 func readIndex(path string, exact map[string]bool, last int64) (*Index, error) {
-	x := &Index{leases: make(map[int64]int64)}
+	x := &Index{}
 	err := withPages(path, func(p *pages, buckets map[string]bucket) error {
 		m, err := p.readMetaBucket(buckets)
 		if err != nil {
 			return err
 		}
-		err = p.eachRow(buckets, schema.Lease.Name(), func(k, v []byte) error {
-			l, err := parseLease(k, v)
-			x.leases[l.ID] = l.TTL
-			return err
-		})
-		if err != nil {
+		if x.leases, err = p.readLeases(buckets); err != nil {
 			return err
 		}
 		s := newScan(p, m.compactRevision(), Select{})

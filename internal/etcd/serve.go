@@ -134,11 +134,12 @@ type Swap struct {
 	Key         string
 	Value       []byte // nil removes the key
 	ModRevision int64  // current revision of the key; 0 means that the key must not exist
+	Lease       int64  // of the new value; 0 means none
 }
 
 // Swap applies all swaps in one transaction. If a key has another revision than required, Swap applies none and returns
-// false. Keys are written without a lease. After an error, it is unknown whether the swaps were applied.
-// repeated reports that an earlier attempt had no response, and may have applied them.
+// false. If a lease has ended, the error is [rpctypes.ErrLeaseNotFound]. After other errors, it is unknown whether the
+// swaps were applied. repeated reports that an earlier attempt had no response, and may have applied them.
 func (c *Client) Swap(ctx context.Context, swaps ...Swap) (ok, repeated bool, err error) {
 	attempts := 0
 	request := &pb.TxnRequest{}
@@ -148,7 +149,7 @@ func (c *Client) Swap(ctx context.Context, swaps ...Swap) (ok, repeated bool, er
 			TargetUnion: &pb.Compare_ModRevision{ModRevision: s.ModRevision},
 		})
 		op := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{
-			RequestPut: &pb.PutRequest{Key: []byte(s.Key), Value: s.Value},
+			RequestPut: &pb.PutRequest{Key: []byte(s.Key), Value: s.Value, Lease: s.Lease},
 		}}
 		if s.Value == nil {
 			op.Request = &pb.RequestOp_RequestDeleteRange{

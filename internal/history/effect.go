@@ -8,7 +8,9 @@ import (
 	"iter"
 	"strings"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -27,11 +29,18 @@ type Effect struct {
 }
 
 // EffectOf returns the effect of installing a state in the place of a known one. Both files must have passed the check.
-// isKept reports whether a leased key is data, which a restore keeps.
-func EffectOf(ctx context.Context, installed, known dbfile.State, isKept func(key string) bool) (e Effect, err error) {
+func EffectOf(ctx context.Context, installed, known dbfile.State, rule agents.DataRule) (e Effect, err error) {
+	oldLeases, oldErr := dbfile.ReadLeases(known.File)
+	newLeases, newErr := dbfile.ReadLeases(installed.File)
+	if err := cmp.Or(oldErr, newErr); err != nil {
+		return e, err
+	}
 	for d, err := range rewrittenKeys(ctx, known, installed, dbfile.KeyRange{}) {
-		was, is, same := isData(d.Before, isKept), isData(d.After, isKept), false
-		if was && is && d.Before.Lease == d.After.Lease { // with another lease, it expires at another time
+		was, is, same := isData(d.Before, rule, oldLeases), isData(d.After, rule, newLeases), false
+		if is && d.After.Lease != 0 && rule.HasExpired(d.After.Key, d.After.Lease, newLeases) {
+			is, d.After = false, nil
+		}
+		if (was || is) && hasEquivalentLeases(d, rule) {
 			same, err = SameValue(*d.Before, *d.After)
 		}
 		switch {
@@ -60,22 +69,35 @@ func EffectOf(ctx context.Context, installed, known dbfile.State, isKept func(ke
 	return e, err
 }
 
+// hasEquivalentLeases reports whether both states have a key, and its leases make no difference. If a restore gives the
+// key a new lease anyway, another lease is only a renewal, or the work of an earlier restore.
+func hasEquivalentLeases(d KeyDifference, rule agents.DataRule) bool {
+	if d.Before == nil || d.After == nil {
+		return false
+	}
+	return d.Before.Lease == d.After.Lease || d.Before.Lease != 0 && d.After.Lease != 0 && !rule.KeepsLease(d.Key())
+}
+
 // CountReplaced returns how many values that were written after a revision are only in the history of a state, because
 // they were overwritten or deleted. compacted is the compacted revision of the file.
-func CountReplaced(ctx context.Context, s dbfile.State, compacted, after int64, isKept func(key string) bool) (
+func CountReplaced(ctx context.Context, s dbfile.State, compacted, after int64, rule agents.DataRule) (
 	replaced int64, err error) {
+	if max(compacted, after) >= s.Revision {
+		return 0, nil
+	}
+	leases, err := dbfile.ReadLeases(s.File)
+	if err != nil {
+		return 0, err
+	}
 	count := func(sign int64, versions iter.Seq2[dbfile.Version, error]) {
 		for k, readErr := range keysInFile(versions, s.File) {
 			if err = cmp.Or(err, readErr); err != nil {
 				return
 			}
-			if !k.Deleted && k.ModRevision > after && isData(&k, isKept) {
+			if !k.Deleted && k.ModRevision > after && isData(&k, rule, leases) {
 				replaced += sign
 			}
 		}
-	}
-	if max(compacted, after) >= s.Revision {
-		return 0, nil
 	}
 	if compacted > after {
 		count(+1, dbfile.ReadState(ctx, s.File, compacted, dbfile.HistoryOptions{}))
@@ -85,23 +107,31 @@ func CountReplaced(ctx context.Context, s dbfile.State, compacted, after int64, 
 	return replaced, err
 }
 
-// isData reports whether a key exists and is no noise. Noise are leased keys that are not kept, Kubernetes' Leases and
-// events, and the position that the primary of a Patroni scope publishes.
-func isData(k *Key, isKept func(string) bool) bool {
-	if k == nil || k.Lease != 0 && !isKept(k.Key) || strings.HasPrefix(k.Key, "/registry/leases/") ||
-		strings.HasPrefix(k.Key, "/registry/events/") || strings.HasSuffix(k.Key, "/optime/leader") {
-		return false
-	}
-	if !strings.HasSuffix(k.Key, "/status") {
+// isData reports whether a key exists, and its loss counts. leases are those of its file.
+func isData(k *Key, rule agents.DataRule, leases dbfile.LeaseTable) bool {
+	return k != nil && (k.Lease == 0 || rule.IsData(k.Key, k.Lease, leases)) && !isNoise(k)
+}
+
+// isNoise reports whether a key is a Lease or an event of Kubernetes, or the position that the primary of a Patroni
+// scope publishes.
+func isNoise(k *Key) bool {
+	switch {
+	case strings.HasPrefix(k.Key, "/registry/leases/"), strings.HasPrefix(k.Key, "/registry/events/"),
+		strings.HasSuffix(k.Key, "/optime/leader"):
 		return true
+	case k.Lease != 0 && strings.Contains(k.Key, "/events/"): // below another prefix
+		value, err := k.Value()
+		return err == nil && kube.HasOwnForm(value)
+	case strings.HasSuffix(k.Key, "/status"):
+		var status struct{ Optime *uint64 }
+		value, err := k.Value()
+		return err == nil && json.Unmarshal(value, &status) == nil && status.Optime != nil
 	}
-	var status struct{ Optime *uint64 }
-	value, err := k.Value()
-	return err != nil || json.Unmarshal(value, &status) != nil || status.Optime == nil
+	return false
 }
 
 // isLasting reports whether a key exists, has no lease, and is no noise.
-func isLasting(k *Key) bool { return isData(k, func(string) bool { return false }) }
+func isLasting(k *Key) bool { return k != nil && k.Lease == 0 && !isNoise(k) }
 
 // addPasswords makes the passwords a part of the users.
 func addPasswords(a dbfile.Access) {
@@ -126,9 +156,6 @@ func countDifferent(a, b map[string]string) (n int64) {
 
 // IsEmpty reports whether both states have the same contents.
 func (e Effect) IsEmpty() bool { return e == Effect{} }
-
-// ChangesKeys reports whether a key changes.
-func (e Effect) ChangesKeys() bool { return e.Removed+e.Reset+e.Returned > 0 }
 
 // ChangesAccess reports whether users, roles or authentication change.
 func (e Effect) ChangesAccess() bool { return e.Users+e.Roles > 0 || e.Switched }

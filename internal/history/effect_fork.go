@@ -30,11 +30,26 @@ func FindFork(ctx context.Context, earlier, later dbfile.State, compacted int64,
 		keys, err := findForkByRows(ctx, earlier, later, isKept)
 		return max(access, keys), err
 	}
-	e, err := EffectOf(ctx, dbfile.State{File: later.File, Revision: earlier.Revision}, earlier, isKept)
-	if err != nil || !e.ChangesKeys() {
-		return access, err
+	later.Revision = earlier.Revision
+	for d, err := range rewrittenKeys(ctx, earlier, later, dbfile.KeyRange{}) {
+		was, is, same := isEvidence(d.Before, isKept), isEvidence(d.After, isKept), false
+		if was && is && d.Before.Lease == d.After.Lease {
+			same, err = SameValue(*d.Before, *d.After)
+		}
+		if err != nil {
+			return access, err
+		}
+		if (was || is) && !same {
+			return ProvenFork, nil
+		}
 	}
-	return ProvenFork, nil
+	return access, nil
+}
+
+// isEvidence reports whether a key exists, and can show a fork. Of leased keys, only those that keep their leases can,
+// because the others expire by themselves, and each restore rewrites them.
+func isEvidence(k *Key, isKept func(string) bool) bool {
+	return k != nil && (k.Lease == 0 || isKept(k.Key)) && !isNoise(k)
 }
 
 // findForkOfAccess compares users and roles, which have no history, but a revision of their own.
@@ -83,7 +98,7 @@ func findForkByRows(ctx context.Context, earlier, later dbfile.State, isKept fun
 		case is != nil && (is.ModRevision <= earlier.Revision || !existed && is.CreateRevision <= earlier.Revision),
 			existed && is.Version.Version <= was.Version.Version:
 			return ProvenFork, nil
-		case !isData(was, isKept):
+		case !isEvidence(was, isKept):
 		case existed:
 			written = max(written, was.ModRevision)
 		default:

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
 )
 
@@ -34,7 +35,7 @@ func TestNoiseIsNoChange(t *testing.T) {
 		"undoes 5 changes: removes 2 keys, resets 2 keys, brings back 1 key": installed,
 		"loses nothing that is known":                                        known,
 	} {
-		if e, err := EffectOf(t.Context(), state, known, nil); err != nil || e.String() != want {
+		if e, err := EffectOf(t.Context(), state, known, agents.DataRule{}); err != nil || e.String() != want {
 			t.Errorf("got %q, %v; want %q", e, err, want)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // maxDeletionPause is the longest pause within a loop that deletes keys one by one.
 const maxDeletionPause = time.Minute
 
-// A Deletion is a request that has deleted keys without a lease, or a series of requests for one key each.
+// A Deletion is a request that has deleted keys which can be put back, or a series of requests for one key each.
 type Deletion struct {
 	// Before is the state just before the deletion. It is not exact if only an earlier state is known.
 	Before  Point
@@ -31,6 +31,7 @@ type DeletionQuery struct {
 	Keys   []dbfile.KeyRange
 	Exists map[string]bool // the selected keys of the running cluster
 	After  int64           // deletions up to this revision are ignored
+	Leased LeaseFilter     // if it is nil, no leased key counts
 }
 
 func (q DeletionQuery) selects(key string) bool {
@@ -105,15 +106,29 @@ func (f *Finder) deletionInGap(ctx context.Context, s segment, q DeletionQuery, 
 	}
 
 	d.Before.Until = s.next - 1
+	var leased []dbfile.Version
 	for v, err := range dbfile.ReadState(ctx, s.opened.File, s.Last, q.options()) {
 		if err != nil {
 			return d, err
 		}
-		if q.selects(v.Key) && v.Lease == 0 && !q.Exists[v.Key] && !deletedLater[v.Key] {
+		switch {
+		case !q.selects(v.Key), q.Exists[v.Key], deletedLater[v.Key]:
+		case v.Lease == 0:
 			d.addMissing(v.Key)
+		default:
+			leased = append(leased, v)
 		}
 	}
-	return d, nil
+
+	leases, err := dbfile.ReadLeases(s.opened.File)
+	if err != nil {
+		return d, err
+	}
+	leased, err = q.selectLeased(ctx, leased, true, leases) // the gap hides which keys were deleted together
+	for _, v := range leased {
+		d.addMissing(v.Key)
+	}
+	return d, err
 }
 
 func (d *Deletion) addMissing(key string) {
@@ -131,42 +146,58 @@ type segmentDeletions struct {
 
 func (f *Finder) deletionsIn(ctx context.Context, s segment, q DeletionQuery) (found segmentDeletions, _ error) {
 	found.deletedLater = map[string]bool{}
-	leased := map[string]bool{} // the row of a deletion does not show whether its key had a lease
+	leaseOf := map[string]int64{} // the row of a deletion does not show the lease of its key
 	for v, err := range dbfile.ReadState(ctx, s.opened.File, s.first, q.options()) {
 		if err != nil {
 			return found, err
 		}
 		if v.Lease != 0 {
-			leased[v.Key] = true
+			leaseOf[v.Key] = v.Lease
 		}
 		if q.selects(v.Key) && !q.Exists[v.Key] {
 			found.deletedLater[v.Key] = true
 		}
 	}
 
-	last := min(s.Last, s.next)
-	if last <= s.first {
+	if min(s.Last, s.next) <= s.first {
 		return found, nil
 	}
 
 	if err := s.stored.readReceipts(ctx); err != nil {
 		return found, err
 	}
+	leases, err := dbfile.ReadLeases(s.opened.File)
+	if err != nil {
+		return found, err
+	}
 	part := Part{Source: s.Source, stored: s.stored, timeline: f.timeline(s.Line), now: f.Now}
-	for v, err := range dbfile.ReadHistory(ctx, s.opened.File, s.first+1, last, q.options()) {
+	for request, err := range readRequests(ctx, s, s.first+1, q.options()) {
 		if err != nil {
 			return found, err
 		}
-		wasLeased := leased[v.Key]
-		delete(leased, v.Key)
+		var leased []dbfile.Version
+		for _, v := range request {
+			lease := leaseOf[v.Key]
+			delete(leaseOf, v.Key)
 
-		switch {
-		case !q.selects(v.Key), v.Deleted && wasLeased:
-		case v.Lease != 0:
-			leased[v.Key] = true
-		case !v.Deleted:
-			found.endsWithPut = true
-		default:
+			switch {
+			case !q.selects(v.Key):
+			case v.Deleted && lease != 0:
+				v.Lease = lease
+				leased = append(leased, v)
+			case v.Lease != 0:
+				leaseOf[v.Key] = v.Lease
+			case !v.Deleted:
+				found.endsWithPut = true
+			default:
+				found.add(part, v, q.Exists[v.Key])
+			}
+		}
+
+		if leased, err = q.selectLeased(ctx, leased, countDeleted(request) == 1, leases); err != nil {
+			return found, err
+		}
+		for _, v := range leased {
 			found.add(part, v, q.Exists[v.Key])
 		}
 	}

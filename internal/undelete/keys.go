@@ -2,12 +2,14 @@ package undelete
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
@@ -22,6 +24,8 @@ type keyRules struct {
 
 	// Protected returns why a key must not be written, or "". overwrite reports whether Overwrite was chosen.
 	Protected func(key string, overwrite bool) string
+	// Obstacles has, for missing keys, why they cannot return with their leases.
+	Obstacles map[string]string
 	// Uncertain, if set, reports whether a key may have had another value in the state that was asked for.
 	Uncertain func(key string) bool
 	// Untouched, if set, makes this an undo. It has the keys that still are as restore-keys wrote them, and they are all
@@ -48,15 +52,17 @@ func (s KeyStep) Action() string {
 	return "overwrite"
 }
 
-// Decide applies the rules to a difference. Keys with a lease always stay as they are: a program renews them, or has
-// ended.
+// Decide applies the rules to a difference. A missing key returns with its lease. A key that exists stays as it is if
+// it has or had a lease, because its owner writes it.
 func (r keyRules) Decide(d history.KeyDifference) KeyStep {
 	s := KeyStep{KeyDifference: d, Skip: r.Protected(d.Key(), r.Overwrite || r.Exact)}
 	switch {
+	case r.Obstacles[d.Key()] != "":
+		s.Skip, s.IsOwned = cmp.Or(s.Skip, r.Obstacles[d.Key()]), true
 	case r.Untouched[d.Key()]:
 		s.Skip = ""
-	case d.Before != nil && d.Before.Lease != 0, d.After != nil && d.After.Lease != 0:
-		s.Skip, s.IsOwned = "leased", true
+	case d.After != nil && (d.After.Lease != 0 || d.Before != nil && d.Before.Lease != 0):
+		s.Skip, s.IsOwned = skipLeased, true
 	case r.Untouched != nil && !r.Overwrite && !r.Exact:
 		s.Skip, s.Uncertain = "changed since restore-keys: --exact undoes that, too", true
 		return s
@@ -96,6 +102,7 @@ const (
 	KeyWritten  KeyResult = "written"   // the key has the past value
 	KeyConflict KeyResult = "conflict"  // the key no longer has the revision of the step
 	KeyTooLarge KeyResult = "too_large" // etcd accepts no transaction with this key and value
+	KeyExpired  KeyResult = "expired"   // its lease has ended since the plan
 )
 
 // writeKeys carries out the steps that are not skipped, in several transactions, and calls done for each. It changes a
@@ -123,8 +130,8 @@ func writeKeys(ctx context.Context, w keyWriter, steps iter.Seq[KeyStep], done f
 	return writeBatch(ctx, w, batch, false, done)
 }
 
-// writeBatch writes steps in one transaction. If it is too large, or a key has changed, it writes each half separately.
-// tried reports that an attempt without a response may have written them.
+// writeBatch writes steps in one transaction. If it is too large, a key has changed, or a lease has ended, it writes
+// each half separately. tried reports that an attempt without a response may have written them.
 func writeBatch(ctx context.Context, w keyWriter, batch []KeyStep, tried bool, done func(KeyStep, KeyResult)) error {
 	if len(batch) == 0 {
 		return nil
@@ -135,15 +142,18 @@ func writeBatch(ctx context.Context, w keyWriter, batch []KeyStep, tried bool, d
 	}
 	ok, repeated, err := w.Swap(ctx, swaps...)
 	result, tried := KeyWritten, tried || repeated
+	hasExpired := errors.Is(err, rpctypes.ErrLeaseNotFound)
 	switch {
 	case ok:
-	case err != nil && !errors.Is(err, etcd.ErrTooLarge):
+	case err != nil && !errors.Is(err, etcd.ErrTooLarge) && !hasExpired:
 		return err
 	case len(batch) > 1:
 		if err := writeBatch(ctx, w, batch[:len(batch)/2], tried, done); err != nil {
 			return err
 		}
 		return writeBatch(ctx, w, batch[len(batch)/2:], tried, done)
+	case hasExpired:
+		result = KeyExpired
 	case err != nil:
 		result = KeyTooLarge
 	case !tried:
@@ -172,6 +182,7 @@ func swapsOf(steps []KeyStep) ([]etcd.Swap, error) {
 				return nil, err
 			}
 			swaps[i].Value = append([]byte{}, value...) // nil would delete the key
+			swaps[i].Lease = step.Before.Lease
 		}
 	}
 	return swaps, nil
@@ -185,7 +196,7 @@ func judgeChanged(ctx context.Context, w keyWriter, swap etcd.Swap) (KeyResult, 
 	case err != nil:
 		return "", fmt.Errorf("after a concurrent change: %w", err)
 	case kv == nil && swap.Value == nil,
-		kv != nil && swap.Value != nil && bytes.Equal(kv.Value, swap.Value) && kv.Lease == 0:
+		kv != nil && swap.Value != nil && bytes.Equal(kv.Value, swap.Value) && kv.Lease == swap.Lease:
 		return KeyWritten, nil
 	}
 	return KeyConflict, nil

@@ -46,6 +46,8 @@ func ApplyKeys(ctx context.Context, f *history.Finder, client *etcd.Client, to b
 			return
 		case KeyConflict:
 			f.Say("%s was changed meanwhile, and stays as it is", message.SafeLine(s.Key()))
+		case KeyExpired:
+			f.Say("%s was not written, because its lease has ended meanwhile", message.SafeLine(s.Key()))
 		case KeyTooLarge:
 			f.Say("%s is too large for a transaction, and stays as it is: raise etcd's --max-request-bytes, "+
 				"or pipe %s into etcdctl put", message.SafeLine(s.Key()), message.Mention(ctx, "get", "--print-value-only"))

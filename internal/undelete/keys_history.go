@@ -71,13 +71,13 @@ func findLastValues(ctx context.Context, f *history.Finder, client *etcd.Client,
 // findPrefixDeletion returns the deletion that has removed the missing keys below the prefixes. If no key is missing,
 // it returns the last deletion, or nil. The error is a refusal if several deletions have removed the missing keys, or
 // if the state just before the deletion is not known. end is the revision at which the search has given up, or 0.
-func findPrefixDeletion(ctx context.Context, f *history.Finder, client *etcd.Client,
+func findPrefixDeletion(ctx context.Context, f *history.Finder, client *etcd.Client, leases liveLeases,
 	r KeysRequest) (_ *history.Deletion, end int64, _ error) {
 	if len(r.Prefixes) == 0 {
 		return nil, 0, nil
 	}
 
-	query := history.DeletionQuery{Exists: map[string]bool{}, After: r.Acknowledged}
+	query := history.DeletionQuery{Exists: map[string]bool{}, After: r.Acknowledged, Leased: leases.selectReturning}
 	for _, prefix := range r.Prefixes {
 		query.Keys = append(query.Keys, dbfile.WithPrefix(prefix))
 		_, current, err := history.CurrentKeys(ctx, client, dbfile.WithPrefix(prefix))

@@ -127,12 +127,13 @@ func NewKeysPlan(ctx context.Context, f *history.Finder, client *etcd.Client, r 
 	if err := refuseForeign(ctx, f, client, r); err != nil {
 		return p, err
 	}
+	leases := liveLeases{client: client, kubernetes: r.Kubernetes, granted: map[int64]int64{}}
 	members, err := client.Status(ctx)
 	if err == nil {
 		err = refuseDiverged(ctx, client, members, r)
 	}
 	if err == nil {
-		err = p.selectStates(ctx, f, client, r)
+		err = p.selectStates(ctx, f, client, leases, r)
 	}
 	if err != nil {
 		return p, err
@@ -143,6 +144,9 @@ func NewKeysPlan(ctx context.Context, f *history.Finder, client *etcd.Client, r 
 	}
 	rules := keyRules{Overwrite: r.Overwrite, Exact: r.Exact}
 	if rules.Protected, err = patroniKeys(ctx, f, client, r.Scopes, p.points(), differences); err != nil {
+		return p, err
+	}
+	if rules.Obstacles, err = leases.findObstacles(ctx, f, r, p.Point, differences); err != nil {
 		return p, err
 	}
 	switch {
@@ -179,11 +183,11 @@ func NewKeysPlan(ctx context.Context, f *history.Finder, client *etcd.Client, r 
 }
 
 // selectStates chooses the state for each requested key and prefix.
-func (p *KeysPlan) selectStates(ctx context.Context, f *history.Finder, client *etcd.Client,
+func (p *KeysPlan) selectStates(ctx context.Context, f *history.Finder, client *etcd.Client, leases liveLeases,
 	r KeysRequest) (err error) {
 	p.Point = r.Point
 	if r.Searches {
-		if p.Deletion, p.SearchEnd, err = findPrefixDeletion(ctx, f, client, r); err != nil {
+		if p.Deletion, p.SearchEnd, err = findPrefixDeletion(ctx, f, client, leases, r); err != nil {
 			return err
 		}
 		if p.Named, err = findLastValues(ctx, f, client, r); err != nil {
@@ -319,7 +323,6 @@ func compare(ctx context.Context, f *history.Finder, client *etcd.Client, select
 // refuseKubernetes returns a refusal if a key has an object of an API server. Other programs store the same JSON, so
 // that counts only below one of the prefixes.
 func refuseKubernetes(d history.KeyDifference, prefixes []string) error {
-	isBelow := slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(d.Key(), prefix) })
 	for _, k := range []*history.Key{d.Before, d.After} {
 		if k == nil {
 			continue
@@ -328,7 +331,7 @@ func refuseKubernetes(d history.KeyDifference, prefixes []string) error {
 		if err != nil {
 			return err
 		}
-		if isBelow && kubernetes.IsObject(value) || kube.HasOwnForm(value) {
+		if hasPrefix(d.Key(), prefixes) && kubernetes.IsObject(value) || kube.HasOwnForm(value) {
 			return agents.Refusal{
 				What: history.ShowKey(k.Key) + " is an object of Kubernetes",
 				Risk: "the write would bypass validation, admission and the audit log of the API server",

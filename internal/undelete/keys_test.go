@@ -161,7 +161,9 @@ func TestRestorekeysDecide(t *testing.T) {
 		write         bool
 	}{
 		{"missing", key(0), nil, keyRules{}, true},
-		{"missing, was leased", key(1), nil, keyRules{Exact: true}, false},
+		{"missing, was leased", key(1), nil, keyRules{}, true},
+		{"missing, its lease has ended", key(1), nil, keyRules{Obstacles: map[string]string{"": skipEnded}}, false},
+		{"changed, was leased", key(1), key(0), keyRules{Exact: true}, false},
 		{"changed", key(0), key(0), keyRules{}, false},
 		{"changed, overwrite", key(0), key(0), keyRules{Overwrite: true}, true},
 		{"changed, exact", key(0), key(0), keyRules{Exact: true}, true},

@@ -73,6 +73,7 @@ func savedEvents(steps []KeyStep) iter.Seq2[*mvccpb.Event, error] {
 				var err error
 				switch {
 				case k != nil:
+					kv.Lease = k.Lease
 					kv.Value, err = k.Value()
 				case revision == revisionWritten:
 					continue
@@ -102,11 +103,13 @@ func currentOfPartial(ctx context.Context, f *history.Finder, client *etcd.Clien
 	return readEach(ctx, client, known), nil
 }
 
+// readsAtOnce limits the concurrent requests for single keys or leases.
+const readsAtOnce = 16
+
 // readEach returns those of some keys that the running cluster has, in key order. It sorts known.
 func readEach(ctx context.Context, client *etcd.Client, known []string) iter.Seq2[history.Key, error] {
 	slices.Sort(known)
 	return history.RunningKeys(func(yield func(*mvccpb.KeyValue, error) bool) {
-		const readsAtOnce = 16
 		for chunk := range slices.Chunk(known, readsAtOnce) {
 			found := make([]*mvccpb.KeyValue, len(chunk))
 			var reads errgroup.Group
@@ -136,10 +139,18 @@ func findUntouched(ctx context.Context, f *history.Finder, s *history.Source, di
 	if err != nil {
 		return nil, err
 	}
+	leaseOf := map[string]int64{}
+	for k, err := range written {
+		if err != nil {
+			return nil, fmt.Errorf("read what restore-keys wrote: %w", err)
+		}
+		leaseOf[k.Key] = k.Lease
+	}
+
 	untouched := map[string]bool{}
 	var current []history.Key
 	for _, d := range differences {
-		if untouched[d.Key()] = d.After == nil || d.After.Lease == 0; d.After != nil {
+		if untouched[d.Key()] = d.After == nil || d.After.Lease == leaseOf[d.Key()]; d.After != nil {
 			current = append(current, *d.After)
 		}
 	}

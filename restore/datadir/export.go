@@ -109,14 +109,14 @@ func (o ExportOptions) decide(ctx context.Context, p history.Point, db *history.
 		return d, err
 	}
 	var keys agents.Reader = db.State.Index
+	written := cmp.Or(p.Time, p.Backup.Time)
+	checkpointed := written
 	if p.Past {
-		keys = dbfile.PastKeys{Index: db.State.Index}
+		keys, checkpointed = dbfile.PastKeys{Index: db.State.Index}, p.Backup.Time
 	}
 	o.AgentOptions.OpenPaused, o.AgentOptions.PatroniSync = true, agents.PatroniSyncRemove
-	o.AgentOptions.Run, o.AgentOptions.Timing = catalog.NewID(catalog.KindRun), agents.Timing{IsEarlier: o.IsEarlier}
-	if written := cmp.Or(p.Time, p.Backup.Time); !written.IsZero() {
-		o.AgentOptions.Timing.AgeSeconds = max(0, int64(now.Sub(written).Seconds()))
-	}
+	o.AgentOptions.Run, o.AgentOptions.Timing = catalog.NewID(catalog.KindRun), agents.TimingAt(now, written, checkpointed)
+	o.AgentOptions.Timing.IsEarlier = o.IsEarlier
 	if d, err = agents.Ghosts(keys, slices.Concat(o.Agents, found), o.AgentOptions); err != nil {
 		return d, err
 	}

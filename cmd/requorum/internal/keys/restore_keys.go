@@ -52,7 +52,8 @@ overwritten. For an older value, add --at.
 To put back many keys, give --prefix. The deleted ones come back as they were just before the deletion. After several
 deletions, choose one with --at. To reset the changed keys, too, add --at and --overwrite.
 
-It skips keys that have a lease, and Patroni's keys (except "config").
+A deleted key with a lease returns with that lease, if etcd still has it. Locks and Patroni's keys (except "config")
+are skipped.
 
 Before it writes, it saves a safety copy, which is kept for 30 days. The output ends with the command that undoes
 the writes. After an interruption, repeat the same command.
