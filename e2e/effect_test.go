@@ -262,7 +262,7 @@ func TestEffectOnAServingCluster(t *testing.T) {
 	client := s.Client(t)
 	etcdtest.Put(t, client, "/app/01", "changed")
 	etcdtest.Delete(t, client, "/app/02")
-	etcdtest.Lease(t, client, time.Hour, "/noise/a", "/noise/b")
+	etcdtest.Lease(t, client, 10*time.Minute, "/noise/a", "/noise/b")
 	if _, err := client.UserAdd(t.Context(), "new", "secret"); err != nil {
 		t.Fatal(err)
 	}

@@ -523,7 +523,7 @@ func TestManifestSettings(t *testing.T) {
 	s := staticPod{&memberDirs{member: restore.Member{Name: "cp1", DataDir: "/data/etcd"}}, file}
 	o := s.forecast(t.Context())
 	want := restore.Flags{From: "manifest " + file, Name: "cp1", DataDir: "/data/etcd", WALDir: "/data/etcd/wal",
-		Complete: true, CorruptCheck: true,
+		Complete: true, CorruptCheck: true, WithoutV2: true,
 		ListenClient:    []string{"https://127.0.0.1:2379", "https://10.0.0.1:2379"},
 		AdvertiseClient: []string{"https://10.0.0.1:2379"},
 		TLSFiles:        []string{"/etc/kubernetes/pki/etcd/server.crt"}}
