@@ -192,6 +192,7 @@ func (k *checker) schedules(key string, cl *Cluster) {
 		"readiness_age": o.ReadinessAge} {
 		k.Positive(key+".objectives."+name, d)
 	}
+	k.warnWithoutSnapshot(key+".schedules", cl)
 	k.Positive(key+".schedules.deadline", s.Deadline)
 	k.atLeastOne(key+".schedules.verify_count", s.VerifyCount)
 	switch interval := time.Duration(cl.Capture); {

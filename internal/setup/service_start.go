@@ -45,6 +45,10 @@ func (s *Service) BackUp(ctx context.Context, cfg *config.Config, cl *config.Clu
 // error, a service that was not enabled before is stopped and disabled, so that it does not look as if it worked.
 func (s *Service) start(ctx context.Context, cfg *config.Config, cl *config.Cluster,
 	repo *repository.Repository) (catalog.Run, error) {
+	if err := cfg.RefuseDefaultSchedules(); err != nil { // else only the journal would have the reason
+		return catalog.Run{}, err
+	}
+
 	_, notEnabled := systemctl(ctx, "is-enabled")
 	run, err := startAndAwait(ctx, cfg, cl, repo)
 	if err != nil && notEnabled != nil {

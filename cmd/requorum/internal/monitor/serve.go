@@ -107,6 +107,9 @@ func loadServe(env *wiring.Env, f serveFlags) (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := cfg.RefuseDefaultSchedules(); err != nil {
+		return nil, err
+	}
 	for _, cl := range cfg.Clusters {
 		if err := f.from.Override(&wiring.Target{Env: env, Config: cfg, Cluster: cl}); err != nil {
 			return nil, err
