@@ -36,7 +36,8 @@ func EnvironmentFile(configFile string) string {
 }
 
 // ReadEnvironment returns the variables of a configuration. They are empty if the file does not exist, or is not for
-// this user to read. It returns an error if another user than root or this one can change the file.
+// this user to read. It returns an error if another user than root or this one can change the file, and
+// [Problems] for lines that systemd would read otherwise than they are meant.
 func ReadEnvironment(configFile string) (Variables, error) {
 	path := EnvironmentFile(configFile)
 	text, err := disk.ReadFile(path)
@@ -48,6 +49,9 @@ func ReadEnvironment(configFile string) (Variables, error) {
 	}
 
 	if err := RefuseChangeableEnvironment(configFile); err != nil {
+		return nil, err
+	}
+	if err := checkEnvironment(path, string(text)).err(); err != nil {
 		return nil, err
 	}
 	return ParseEnvironment(string(text)), nil

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"os"
 
 	"github.com/requorum/requorum/internal/config"
@@ -19,9 +20,12 @@ func (a *App) ReadableConfig() *config.Config {
 }
 
 // UseEnvironment gives this process the variables of a configuration, unless its shell has set them. It must be called
-// before the first request, because Go reads the variables of proxies once.
-func (a *App) UseEnvironment(configFile string) {
+// before the first request, because Go reads the variables of proxies once. The error is [config.Problems].
+func (a *App) UseEnvironment(configFile string) error {
 	saved, err := config.ReadEnvironment(configFile)
+	if errors.As(err, new(config.Problems)) {
+		return err
+	}
 	if err != nil && !a.repeats(err.Error()) {
 		a.PrintNote("warning: %v", err)
 	}
@@ -35,6 +39,7 @@ func (a *App) UseEnvironment(configFile string) {
 			process.LoadEnv(name, value, file)
 		}
 	}
+	return nil
 }
 
 // CommandPrefix returns how commands that use the new configuration begin.

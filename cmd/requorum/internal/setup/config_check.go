@@ -69,7 +69,9 @@ func checkStoresAlone(ctx context.Context, env *wiring.Env) error {
 	if err != nil {
 		return err
 	}
-	env.UseEnvironment(path)
+	if err := env.UseEnvironment(path); err != nil {
+		return reportPartialCheck(env, path, err, "")
+	}
 
 	cfg, err := config.Load(path, os.LookupEnv)
 	if err == nil {
@@ -150,7 +152,9 @@ func checkConfigTo(ctx context.Context, env *wiring.Env, depth checkDepth) error
 	if err != nil {
 		return err
 	}
-	env.UseEnvironment(path)
+	if err := env.UseEnvironment(path); err != nil {
+		return reportPartialCheck(env, path, err, "")
+	}
 	var problems config.Problems
 	cfg, err := config.Load(path, os.LookupEnv)
 	if err != nil && !errors.As(err, &problems) {

@@ -106,7 +106,9 @@ func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) err
 	if f.dailyCheck && setup.ServiceFor(env.ConfigFile) == nil {
 		return cli.Usage("--daily-check needs root, the package, and its configuration /etc/requorum/requorum.yaml")
 	}
-	env.UseEnvironment(env.ConfigFile)
+	if err := env.UseEnvironment(env.ConfigFile); err != nil {
+		return err
+	}
 
 	if cfg := loadToExtend(env, name); cfg != nil {
 		return initAnother(ctx, env, cfg, name, f)

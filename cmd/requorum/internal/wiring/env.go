@@ -106,7 +106,9 @@ func (env *Env) loadBy(read func(string, func(string) (string, bool)) (*config.C
 	if err != nil {
 		return nil, cli.SuggestStore(env.Flags, err)
 	}
-	env.UseEnvironment(path)
+	if err := env.UseEnvironment(path); err != nil {
+		return nil, err
+	}
 	cfg, err := read(path, os.LookupEnv)
 	if err != nil {
 		return nil, err
