@@ -43,6 +43,24 @@ func (c *Cluster) EtcdDialer(through *ssh.Tunnel) Dialer {
 	}
 }
 
+// PlainRemoteMember returns the member on another machine that serves http at host:port.
+func (c *Cluster) PlainRemoteMember(addr string) (_ Member, isFound bool) {
+	for _, m := range c.Members {
+		if u, err := url.Parse(string(m.ClientURL)); err == nil && u.Host == addr && u.Scheme == "http" {
+			return m, !m.Host.Local()
+		}
+	}
+	return Member{}, false
+}
+
+// DialOverSSH connects to host:port of a member from the member's own machine.
+func (m Member) DialOverSSH(ctx context.Context, through *ssh.Tunnel, addr string) (net.Conn, error) {
+	if m.ServiceProperties().HasDockerNetwork {
+		addr = docker.Target(m.Service.Docker, addr)
+	}
+	return through.DialOver(ctx, addr, string(m.Host))
+}
+
 // directTimeout is how long the address of a container on another machine is tried before its host is asked.
 const directTimeout = 2 * time.Second
 
@@ -58,7 +76,7 @@ func (m Member) dialRemoteContainer(ctx context.Context, through *ssh.Tunnel, u 
 			return conn, err
 		}
 	}
-	return through.Dial(ctx, docker.Target(m.Service.Docker, u.Host), string(m.Host))
+	return m.DialOverSSH(ctx, through, u.Host)
 }
 
 // AgentDialer returns the dialer for agents if members are behind jump hosts, or else nil. It connects from the machine

@@ -81,7 +81,8 @@ type Survey struct {
 	// means that the hosts were not asked.
 	Hosts Facts `json:"-"`
 
-	health []etcd.MemberHealth // one for each endpoint, in their order
+	health   []etcd.MemberHealth // one for each endpoint, in their order
+	withheld map[uint64]string   // see [etcd.Client.WithheldURLs]
 }
 
 // Serving returns whether the cluster has a quorum, as far as the members' answers prove it. During an
@@ -180,6 +181,17 @@ func (o Survey) Unaskable() (n int) {
 		}
 	}
 	return min(n, o.Unasked)
+}
+
+// WithheldURLs returns the URLs of the voters that were not asked, because the password would go there unencrypted.
+func (o Survey) WithheldURLs() (urls []string) {
+	for _, l := range o.Listed {
+		if url := o.withheld[l.ID]; url != "" && !l.IsLearner && !o.hasAnswerOf(l) {
+			urls = append(urls, url)
+		}
+	}
+	slices.Sort(urls)
+	return urls
 }
 
 // IsWrongEndpoint reports whether no member can be down behind an endpoint that does not answer, because all members of

@@ -30,6 +30,7 @@ func Ask(ctx context.Context, c *etcd.Client, now time.Time) Survey {
 	}
 	o := gather(statuses, health, list, now)
 	o.IsProxied, o.IsCut = errors.Is(err, etcd.ErrProxy), ctx.Err() != nil
+	o.withheld = c.WithheldURLs(list)
 	return o
 }
 
@@ -49,7 +50,7 @@ func (o Survey) At(endpoints []string) Survey {
 		}
 	}
 	part := gather(statuses, health, list, o.Time)
-	part.IsProxied, part.IsCut = isProxied, o.IsCut
+	part.IsProxied, part.IsCut, part.withheld = isProxied, o.IsCut, o.withheld
 	return part
 }
 

@@ -44,6 +44,10 @@ type Options struct {
 	TLS *tls.Config
 	// Username and Password are for clusters with authentication. Set both or neither.
 	Username, Password string
+	// Chosen are the URLs that the user has typed or configured. Nil means Endpoints. See [Options.WithholdsPassword].
+	Chosen []string
+	// Tunneled are URLs that Dial reaches without sending plain text over a network.
+	Tunneled []string
 	// DialTimeout limits a short request, including connecting and authenticating. 0 means [DefaultTimeout]. It does
 	// not apply to snapshot streams and to HashKV.
 	DialTimeout time.Duration
@@ -77,6 +81,7 @@ type endpoint struct {
 	tls    *tls.Config // nil if secure is false
 	conn   *grpc.ClientConn
 	token  *token
+	logsIn bool // there is a password, and it may go there
 
 	expected identity // of a discovered endpoint; zero for a typed one
 }
@@ -125,7 +130,7 @@ func newEndpoint(name string, expected identity, o Options) (*endpoint, error) {
 		return nil, err
 	}
 	e := &endpoint{name: name, host: u.Host, dial: o.Dial, secure: u.Scheme == "https", token: &token{},
-		expected: expected}
+		logsIn: o.Username != "" && !o.WithholdsPassword(name), expected: expected}
 	dial := o.Dial
 	if e.isDiscovered() {
 		dial = dialVerified(name, expected, o)
@@ -242,7 +247,7 @@ func (c *Client) call(
 	}
 	err := c.authenticate(ctx, e)
 	if err == nil {
-		if err = f(ctx); err != nil && isTokenRejected(err) && c.options.Username != "" {
+		if err = f(ctx); err != nil && isTokenRejected(err) && e.logsIn {
 			c.forgetLogin(ctx, e)
 			if err = c.authenticate(ctx, e); err == nil {
 				err = f(ctx)
@@ -284,10 +289,10 @@ func (c *Client) callAny(ctx context.Context, op string, f func(context.Context,
 	return errors.Join(errs...)
 }
 
-// authenticate gets a token for e, unless the endpoint has one or no user name is configured. etcd deletes a token five
+// authenticate gets a token for e, unless the endpoint has one or gets no password. etcd deletes a token five
 // minutes after its last use.
 func (c *Client) authenticate(ctx context.Context, e *endpoint) error {
-	if c.options.Username == "" || e.token.isSet() {
+	if !e.logsIn || e.token.isSet() {
 		return nil
 	}
 	if shared := loginsIn(ctx); shared != nil {

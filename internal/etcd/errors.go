@@ -115,6 +115,9 @@ func (c *Client) explain(
 		user = c.certificateUser()
 	}
 	d := diagnoseRejection(cause, op, user, c.options.Password)
+	if d != nil && c.options.Username != "" && !e.logsIn {
+		d = e.diagnoseWithheld()
+	}
 	if d == nil {
 		d = diagnoseResponse(ctx, cause, authenticating)
 	}

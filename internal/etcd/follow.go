@@ -192,7 +192,7 @@ func (c *Client) selectOthers(list Membership, remembered otherMembers) otherMem
 	isUnusable := func(listed string) bool {
 		u, err := url.Parse(listed)
 		isTyped := slices.ContainsFunc(c.typed, func(e *endpoint) bool { return e.isAt(listed) })
-		return err != nil || isTyped || !c.keepsTLS(u) || u.Hostname() == "" ||
+		return err != nil || isTyped || !c.keepsTLS(u) || c.options.WithholdsPassword(listed) || u.Hostname() == "" ||
 			net.ParseIP(u.Hostname()).IsUnspecified() || network.IsLoopbackURL(listed) && !runsHere
 	}
 
@@ -251,9 +251,10 @@ func (f follower) connect(ctx context.Context, others otherMembers, connectTimeo
 	return all
 }
 
-// appendDiscovered appends the endpoint of a member, unless the list has its URL. It reuses an open connection.
+// appendDiscovered appends the endpoint of a member, unless the list has its URL, or the member would get no
+// password. It reuses an open connection.
 func (c *Client) appendDiscovered(all []*endpoint, name string, expected identity) []*endpoint {
-	if slices.ContainsFunc(all, func(e *endpoint) bool { return e.name == name }) {
+	if slices.ContainsFunc(all, func(e *endpoint) bool { return e.name == name }) || c.options.WithholdsPassword(name) {
 		return all
 	}
 	if e := c.find(name); e != nil && e.expected == expected {

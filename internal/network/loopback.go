@@ -3,6 +3,7 @@ package network
 import (
 	"net"
 	"net/url"
+	"os"
 	"slices"
 )
 
@@ -34,4 +35,13 @@ func IsOwnAddress(ip string) bool {
 		network, ok := a.(*net.IPNet)
 		return ok && network.IP.Equal(net.ParseIP(ip))
 	})
+}
+
+// IsThisMachine reports whether a host name or an IP address is known to lead to this machine. It looks up no name.
+func IsThisMachine(host string) bool {
+	if ip := net.ParseIP(host); ip != nil {
+		return ip.IsLoopback() || ip.IsUnspecified() || IsOwnAddress(host)
+	}
+	own, err := os.Hostname()
+	return IsLoopbackHost(host) || err == nil && host == own
 }

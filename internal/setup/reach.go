@@ -49,6 +49,26 @@ func (c *Cluster) findReachable(ctx context.Context, client *etcd.Client, id uin
 	}
 }
 
+// WithheldURLs returns the client URLs of the members that would get the password over http on other machines, although
+// the user has chosen no such address. A configuration with these members would send it there. The name of a
+// StatefulSet chooses its pods. The result is empty while etcd is down, because init then accepts no endpoints.
+func (d Draft) WithheldURLs(chosen []string) (urls []string) {
+	c := d.found
+	if c.isDead || c.reached.StatefulSet != nil {
+		return nil
+	}
+
+	o := etcd.Options{Username: c.reached.Username, Endpoints: chosen}
+	for _, m := range c.members {
+		runsHere := m.flags != nil && m.host == ""
+		if url := m.clientURL(); !runsHere && !slices.Contains(c.unreached, url) && o.WithholdsPassword(url) {
+			urls = append(urls, url)
+		}
+	}
+	slices.Sort(urls)
+	return urls
+}
+
 // otherURLs returns where else than at its first client URL a member may answer, the best URL first. An endpoint comes
 // last, because it can be a load balancer, or work only on this machine.
 func (m foundMember) otherURLs(endpoints []string) (urls []string) {

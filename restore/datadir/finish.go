@@ -195,6 +195,8 @@ func (s *search) explain(missing []restore.Member) error {
 
 	step := "start etcd on " + strings.Join(names, ", ") + ", with the data dir of this file"
 	switch {
+	case errors.Is(err, etcd.ErrPasswordWithheld):
+		step = "name these members as endpoints, which sends them the password unencrypted"
 	case errors.Is(err, etcd.ErrAuth), errors.Is(err, etcd.ErrTLS):
 		step = "add what etcd asks for: --ca, --cert and --key, or --user"
 	case errors.Is(err, etcd.ErrSilent), errors.Is(err, errOtherCluster):

@@ -65,6 +65,9 @@ type route struct {
 	dial func(context.Context) (net.Conn, error)
 }
 
+// ErrNoForwarding means that a machine has accepted the login, and refuses to forward a connection.
+var ErrNoForwarding = errors.New("its SSH server does not forward (AllowTcpForwarding, PermitOpen)")
+
 // errDirect reports that a machine is reached directly, so that a route through it has no use.
 var errDirect = errors.New("the machine is reached directly")
 
@@ -81,6 +84,21 @@ func (t *Tunnel) Dial(ctx context.Context, addr string, urls ...string) (net.Con
 // DialInside is like Dial, for an address in a network of the machines themselves. It tries all of them.
 func (t *Tunnel) DialInside(ctx context.Context, addr string, urls ...string) (net.Conn, error) {
 	return t.dial(ctx, addr, urls, func(settings) bool { return true })
+}
+
+// DialOver connects to host:port only through the machine at url, so that SSH encrypts the connection. The error is
+// ECONNREFUSED if that machine reports that nothing listens there.
+func (t *Tunnel) DialOver(ctx context.Context, addr, url string) (net.Conn, error) {
+	if name, inside, ok := docker.SplitTarget(addr); ok {
+		return t.dialContainer(ctx, name, inside, url)
+	}
+	return t.silent.Connect(ctx, addr+" over "+url, func(ctx context.Context) (net.Conn, error) {
+		s, err := t.options.settings(ctx, url)
+		if err != nil {
+			return nil, err
+		}
+		return t.login(url).dial(ctx, s, addr)
+	})
 }
 
 func (t *Tunnel) dial(ctx context.Context, addr string, urls []string, helps func(settings) bool) (net.Conn, error) {
@@ -214,7 +232,7 @@ func (l *login) dial(ctx context.Context, s settings, addr string) (net.Conn, er
 		var refused *gossh.OpenChannelError
 		switch {
 		case errors.As(err, &refused) && refused.Reason == gossh.Prohibited:
-			err = errors.New("its SSH server does not forward (AllowTcpForwarding, PermitOpen)")
+			err = ErrNoForwarding
 		case errors.As(err, &refused):
 			err = fmt.Errorf("%w: %s", syscall.ECONNREFUSED, refused.Message)
 		case ctx.Err() != nil:
@@ -246,7 +264,11 @@ func (l *login) enter(ctx context.Context, s settings) (c *chain, fresh bool, er
 		return l.chain, false, nil
 	}
 	l.mu.Unlock()
-	if c, err = l.connector.connect(ctx, s); err != nil {
+	c, err = l.connector.connect(ctx, s)
+	if errors.Is(err, syscall.ECONNREFUSED) { // a closed SSH port proves nothing about the address behind it
+		err = errors.New(err.Error())
+	}
+	if err != nil {
 		return nil, true, err
 	}
 	l.mu.Lock()

@@ -138,3 +138,16 @@ func TestTunnelRoutes(t *testing.T) {
 		t.Errorf("an address that no machine reaches: %v", err)
 	}
 }
+
+// DialOver never connects directly, and does not take a closed SSH port for a closed address.
+func TestDialOverNeedsItsLogin(t *testing.T) {
+	c := newClient(t)
+	reachable := startServer(t, c.key.PublicKey())
+	c.writeKnownHosts(reachable)
+	tunnel := NewTunnel(Options{})
+	defer tunnel.Close()
+	_, err := tunnel.DialOver(t.Context(), reachable.addr, "ssh://tester@127.0.0.1:1")
+	if err == nil || errors.Is(err, syscall.ECONNREFUSED) {
+		t.Errorf("without an SSH server, the error is %v", err)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -185,7 +186,21 @@ func inspectForInit(ctx context.Context, env *wiring.Env, cfg *config.Config, na
 		return nil, undo, f.askForClientCert(err)
 	}
 	env.PrintNote("%s", found)
-	return found, undo, nil
+
+	return found, undo, refusePlainPassword(found.Draft(asked, wiring.Hostname()), f.Endpoints,
+		"repeat this with --endpoints")
+}
+
+// refusePlainPassword returns an error if init would configure members that get the password unencrypted. Only the user
+// can allow that, by naming them. how is the way to do so, and is followed by the endpoints.
+func refusePlainPassword(d setup.Draft, chosen []string, how string) error {
+	withheld := d.WithheldURLs(chosen)
+	if len(withheld) == 0 {
+		return nil
+	}
+	return cli.Usage("nothing was written: the other members serve http, so etcd's password would cross the network "+
+		"unencrypted. Give them https URLs, or, to allow it, %s %s", how,
+		strings.Join(slices.Concat(d.Endpoints, withheld), ","))
 }
 
 // finishInit continues after the files of a draft are written.

@@ -85,6 +85,10 @@ func initWithoutMembers(ctx context.Context, t *wiring.Target, result initialize
 	isOwn := setup.IsFromInit(env.ConfigFile)
 	mayEdit := isOwn || d.IsDead() || cli.IsTerminal(env.In)
 	if d.Complete() && mayEdit {
+		how := "set endpoints in " + env.ConfigFile + " to"
+		if err := refusePlainPassword(d, setting.Texts(t.Cluster.Endpoints), how); err != nil {
+			return err
+		}
 		if err := addMembers(ctx, t, d); err != nil {
 			return err
 		}

@@ -45,6 +45,7 @@ type Target struct {
 	Progress     restore.Progress      // of restores, if it is not the reporter
 	Summary      *restore.Summary      // see Narrate; nil for other commands
 
+	alsoChosen      []string        // see Choosing
 	configuredQueue archive.Queue   // see UseConfiguredQueue
 	kept            *keptRepository // see TargetWithOneRepository
 }
@@ -214,7 +215,7 @@ func (t *Target) Dial() (*etcd.Client, error) {
 	return t.DialTo(nil)
 }
 
-// DialTo is like Dial, with other endpoints.
+// DialTo is like Dial, with other endpoints. If the user has typed them, call [Target.Choosing] first.
 func (t *Target) DialTo(endpoints []string) (*etcd.Client, error) {
 	o, err := t.Connection(t.Cluster.Connection)
 	if err != nil {
@@ -259,6 +260,7 @@ func (t *Target) Connection(c config.Connection) (etcd.Options, error) {
 		return o, err
 	}
 	o.Username, o.Password = username, password.Reveal()
+	t.protectPassword(&o)
 	return o, nil
 }
 

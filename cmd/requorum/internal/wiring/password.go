@@ -1,0 +1,59 @@
+package wiring
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/requorum/requorum/internal/etcd"
+	"github.com/requorum/requorum/internal/setting"
+	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/restore/ssh"
+)
+
+// This file tells package etcd which addresses the user has chosen, because only these allow a password over http.
+
+// Choosing returns the same target, for a user who has also typed these endpoints.
+func (t *Target) Choosing(endpoints []string) *Target {
+	own := *t
+	own.alsoChosen = slices.Concat(t.alsoChosen, endpoints)
+	return &own
+}
+
+// memberURLs returns the client URLs of the configured members.
+func (t *Target) memberURLs() (urls []string) {
+	for _, m := range t.Cluster.Members {
+		urls = append(urls, string(m.ClientURL))
+	}
+	return urls
+}
+
+// protectPassword sets where the password of o may go. The user has chosen no address in a configuration that repair
+// has written, so its members are reached through their SSH logins.
+func (t *Target) protectPassword(o *etcd.Options) {
+	written := slices.Concat(setting.Texts(t.Cluster.Endpoints), t.memberURLs())
+	o.Chosen = append([]string{}, t.alsoChosen...) // nil would stand for any later endpoints
+	if o.Username == "" || !setup.IsWrittenForRepair(t.Config.File) {
+		o.Chosen = append(o.Chosen, written...)
+		return
+	}
+
+	if len(t.Cluster.Members) > 0 { // an endpoint that is no member's client URL is then on this machine
+		o.Tunneled = written
+	}
+	dial, tunnel := o.Dial, t.sshTunnel()
+	o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+		m, isPlain := t.Cluster.PlainRemoteMember(addr)
+		if !isPlain {
+			return dial(ctx, addr)
+		}
+		conn, err := m.DialOverSSH(ctx, tunnel, addr)
+		if errors.Is(err, ssh.ErrNoForwarding) {
+			err = fmt.Errorf("%w; to send etcd's password unencrypted instead, remove the last line of %s", err,
+				t.Config.File)
+		}
+		return conn, err
+	}
+}
