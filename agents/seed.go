@@ -47,6 +47,8 @@ type PatroniNode struct {
 	Forks map[int64]uint64
 	// Slotless reports that the data directory has no replication slot. It is false if that is unknown.
 	Slotless bool
+	// Slots has the time of creation of each replication slot, by name. The time is zero if it is unknown.
+	Slots map[string]time.Time
 }
 
 // Seeds are what the programs of the configured agents must find in a new, empty cluster.

@@ -209,7 +209,7 @@ func (r *release) applyAdmission(a admission, s *sample, h hold, nodes []contend
 
 	releaseBest := func(givenUp string) ([]agents.Change, string) {
 		h.Released, h.GivenUp, h.Seen = c.best.Name, givenUp, r.findSeen(nodes, *c.best)
-		return s.scope.admit(h, c.best.Name, c.best.Position),
+		return s.scope.admit(h, c.best.Name, c.best.Name, c.best.Position),
 			"waits for Patroni to promote " + c.best.label + " (if that lasts, see its log there)"
 	}
 
@@ -225,7 +225,8 @@ func (r *release) applyAdmission(a admission, s *sample, h hold, nodes []contend
 
 	case startAsReplicas, withdrawRelease:
 		h.Released, h.GivenUp = "", ""
-		return s.scope.admit(h, noNode, position{LSN: unreachable}), r.adviseMissing(s, h, c)
+		changes := s.scope.admit(h, noNode, r.noLeader(s.scope, h), position{LSN: unreachable})
+		return changes, r.adviseMissing(s, h, c)
 
 	case awaitRegistration:
 		return nil, fmt.Sprintf("waits for %s to register under this address; if that lasts, see Patroni's log there. "+

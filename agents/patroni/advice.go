@@ -10,7 +10,7 @@ import (
 	"github.com/requorum/requorum/internal/message"
 )
 
-// noReinit warns of a command that Patroni refuses without a leader, but accepts while the leader key is reserved.
+// noReinit warns of a command that Patroni refuses without a leader, but accepts while the leader key has a name.
 const noReinit = "Do NOT run `patronictl reinit` meanwhile: the huge lag that patronictl shows is not real"
 
 // laggingRows is what a scope can lose that opens without a hold.
@@ -87,7 +87,7 @@ func (b baseline) warnings(answers []answer) (all []string) {
 		all = append(all, "Patroni before 3.0.3 takes the leader key when it wakes from a hang, and the true primary "+
 			"is then rewound. Before you continue, stop or kill Patroni and PostgreSQL on each node that does not answer")
 	}
-	return all
+	return append(all, b.warnOfSlots()...)
 }
 
 // adviseSplit returns what to do about a primary that runs although another node has replaced it.

@@ -133,17 +133,7 @@ func (t *scopeEdits) holdScope(known baseline, newer []byte) {
 	t.write("config", h.mark(config), "%s", whose)
 	t.write("status", t.statusAt(unreachable), "a position that no node has, so that `patronictl resume` promotes "+
 		"no node either")
-	isUnreported := len(t.opt.Baseline.Unreported) > 0
-	if h.Undecided || !known.Complete || isUnreported || slices.ContainsFunc(known.Agents, known.isBehind) {
-		name := noNode
-		if last, ok := known.primary(); ok && last.isPrimary() && last.Name != "" &&
-			last.Position.Timeline >= known.Then.Timeline && known.isElected(last) && !isUnreported &&
-			(!h.Undecided || last.Name == known.Then.Leader && last.Position.Timeline == known.Then.Timeline) {
-			name = last.Name
-		}
-		t.edits = slices.DeleteFunc(t.edits, func(e agents.Edit) bool { return e.Key == t.dir+"leader" })
-		t.write("leader", []byte(name), "reserved, so that no primary takes it that was replaced and still runs")
-	}
+	t.reserveLeader(known, h, parseConfig(config))
 }
 
 // keepSettings keeps config and status of a scope whose nodes are not asked. If the backup was taken during a hold, it

@@ -120,7 +120,11 @@ type baseline struct {
 	Silence *silence `json:"silence,omitempty"`
 	// Slotless is empty if a node has answered the plan.
 	Slotless slotCensus `json:"slotless,omitzero"`
-	// Gone are the machines that the plan gives up. They only change its text.
+	// Reservation is nil in the plans of versions that never wrote an empty leader key.
+	Reservation *reservationFacts `json:"reservation,omitempty"`
+	// SlotRisk is nil unless the plan expects a placeholder in the leader key.
+	SlotRisk *slotRisk `json:"slot_risk,omitempty"`
+	// Gone are the machines that the plan gives up. They give up no rows in a later call.
 	Gone machines `json:"gone,omitempty"`
 	// Retired is the result of [baseline.findRetired]. It only changes the text.
 	Retired []string `json:"retired,omitempty"`
@@ -128,6 +132,8 @@ type baseline struct {
 	Hostless bool `json:"hostless,omitempty"`
 	// Found is the directory of a scope that was not configured when the run was planned, or "".
 	Found string `json:"found_scope,omitempty"`
+
+	settings config // that the nodes remember, or else the backup's; only at the first gate
 }
 
 // isPaused reports whether the scope was paused when the agents were asked.
@@ -239,7 +245,8 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 	var base agents.Baseline
 	var known baseline
 	var answers []answer
-	leader := ""
+	var disks []agents.PatroniNode
+	s, leader := newScope(a.dir), ""
 	if where.Before != nil {
 		var err error
 		if known, err = parseBaseline(*where.Before); err != nil {
@@ -252,7 +259,6 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 		}
 		base.Unwatched = where.Before.Unwatched && known.lostWitness(answers)
 	} else {
-		s := newScope(a.dir)
 		if where.Keys != nil {
 			s = readScope(a.dir, where.Keys(a.dir))
 		}
@@ -277,7 +283,7 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 				return agents.Baseline{}, ctx.Err()
 			}
 			known.Unused = !mayBeUsed && !a.isFound
-			disks := a.readSilentDisks(ctx, answers, where.PatroniNodes)
+			disks = a.readSilentDisks(ctx, answers, where.PatroniNodes)
 			known.Silence = judgeSilence(answers, disks, s, known.newestStored())
 			known.Slotless = findSlotless(answers, disks)
 		}
@@ -294,6 +300,10 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 		if machines(where.Gone).nameOf(w) != "" {
 			base.Gone = append(base.Gone, w.base)
 		}
+	}
+	if where.Before == nil {
+		known.Reservation = a.gatherReservationFacts(known, s, answers)
+		known.SlotRisk = a.assessSlots(ctx, known, s, answers, disks, where.PatroniNodes)
 	}
 	base.Detail, base.Warnings = known.describe(answers), known.warnings(answers)
 	base.Short = known.describePrimary(answers)
@@ -364,11 +374,11 @@ func (a *Scope) findNodes(ctx context.Context, s *scope, marks []mark, since tim
 		Names: map[string]string{}, Marks: marks}
 	answers, now := a.askWithScopeInfo(ctx, known.storedTTL())
 	known.Remembers, known.Settings = now.config != nil, digestOf(now.config)
-	settings := s.config
-	if known.Remembers {
-		settings = parseConfig(now.config)
+	if known.settings = s.config; known.Remembers {
+		known.settings = parseConfig(now.config)
 	}
-	known.HasFailsafe, known.RetryTimeout = settings.isOn(failsafeSetting), settings.seconds("retry_timeout", 10)
+	known.HasFailsafe = known.settings.isOn(failsafeSetting)
+	known.RetryTimeout = known.settings.seconds("retry_timeout", 10)
 	known.noticeFork(now.history, answers)
 	if h, held := holdOf(now.config); held {
 		known.Earlier = &h

@@ -18,7 +18,7 @@ const (
 	holdSetting = "requorum_hold"
 	// unreachable is a WAL position behind which every node lags too far to be promoted.
 	unreachable = 1 << 62
-	// noNode is the leader in the keys sync and leader while no node may lead.
+	// noNode is the leader in the key sync while no node may lead, and the placeholder in the key leader.
 	noNode = "(nobody: requorum waits until PostgreSQL runs on every node)"
 )
 
@@ -62,6 +62,8 @@ type hold struct {
 	Overtaken bool `json:"overtaken,omitempty"`
 	// Rewritten reports that config was replaced during the hold.
 	Rewritten bool `json:"rewritten,omitempty"`
+	// HadPlaceholder reports that the leader key has had the value noNode, which can cost replication slots.
+	HadPlaceholder bool `json:"had_placeholder,omitempty"`
 	// Released is the name of the node that was last allowed to be promoted, or "".
 	Released string `json:"released,omitempty"`
 	// GivenUp describes the rows that the released node may lack, or is "".
@@ -147,8 +149,9 @@ func (s *scope) reserveFor(name string) []agents.Change {
 }
 
 // admit returns the changes after which PostgreSQL starts on every node, and only the named node can be promoted. It
-// replaces the pause by synchronous mode, in which Patroni promotes no node that the key sync does not name.
-func (s *scope) admit(h hold, name string, at position) []agents.Change {
+// replaces the pause by synchronous mode, in which Patroni promotes no node that the key sync does not name. A
+// reserved leader key gets the value holder.
+func (s *scope) admit(h hold, name, holder string, at position) []agents.Change {
 	config := withoutHold(h.mark(s.value("config")))
 	own := parseConfig(config).own
 	h.Pauses, h.Mode, h.Ignores = false, own("synchronous_mode"), own("ignore_slots")
@@ -162,12 +165,12 @@ func (s *scope) admit(h hold, name string, at position) []agents.Change {
 		keys["history"] = nil // with check_timeline, it would exclude the node
 	}
 	changes := s.changesTo(keys)
-	if len(changes)+len(s.reserveFor(name)) == 0 {
+	if len(changes)+len(s.reserveFor(holder)) == 0 {
 		return nil
 	}
 	var leader []byte
 	if s.reserved != nil {
-		leader = []byte(name)
+		leader = []byte(holder)
 	}
 	return append(changes, s.change("leader", leader)) // they fail if a node has taken the leader key meanwhile
 }

@@ -55,7 +55,8 @@ func TestPlan(t *testing.T) {
 	const name = "patroni main"
 	both := []nodeState{{URL: rest[0], Name: "db1", SystemID: sysID}, {URL: rest[1], SystemID: sysID}}
 	asked := func(missing []string, nodes ...nodeState) map[string]agents.Baseline {
-		return map[string]agents.Baseline{name: baselineOf(t, missing, baseline{Agents: nodes})}
+		known := baseline{Agents: nodes, Reservation: &reservationFacts{}}
+		return map[string]agents.Baseline{name: baselineOf(t, missing, known)}
 	}
 	has := func(config string) map[string][]byte { return map[string][]byte{dir + "config": []byte(config)} }
 	tests := []struct {

@@ -31,6 +31,7 @@ func newPodScope(p place, source objects, dial agents.Dialer) *podScope {
 	s := &podScope{place: p, source: source, router: newRouter(dial)}
 	namespace, name := path.Split(p.path())
 	s.agent, _ = New(Options{Namespace: namespace, Scope: name, Transport: s.router}) // it has a name
+	s.agent.isInPods = true
 	return s
 }
 

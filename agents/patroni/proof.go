@@ -62,6 +62,9 @@ func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 		if ctx.Err() == nil {
 			if err == nil {
 				p.release.advance(ctx, s)
+				if p.slots == nil {
+					p.slots = p.checkSlots(ctx, s)
+				}
 			}
 			p.addSample(s, err)
 		}
@@ -216,6 +219,7 @@ type proof struct {
 	written  map[int64]nodeState // by timeline, the furthest answer of a primary
 	writable *float64            // seconds from healthy etcd since which a primary accepts writes, nil if unknown
 	writer   string              // that primary
+	slots    *agents.Check       // see checkSlots
 }
 
 // addSample compares a sample with those before.
@@ -290,6 +294,9 @@ func (p *proof) verdict() (v agents.Verdict) {
 	if len(p.absent)+len(p.base.withoutRetired(p.unasked)) > 0 {
 		v.Checks = append(v.Checks, p.absenceCheck())
 	}
+	if p.slots != nil {
+		v.Checks = append(v.Checks, *p.slots)
+	}
 	if p.release.protects {
 		v.Checks = append(v.Checks, agents.Check{Name: "the primary's settings were read",
 			Detail: p.release.primary + " may have had newer settings than the plan saw. " + protectedNote})
@@ -347,7 +354,7 @@ func (p *proof) addSlotsStep(next string) string {
 	if next != "" {
 		next += ". Later: "
 	}
-	return next + "unused replication slots are kept, and can fill the disk: " + p.now.scope.adviseSlots()
+	return next + "ignore_slots is set, so an unused replication slot can fill the disk: " + p.now.scope.adviseSlots()
 }
 
 // addStoredLoss adds a loss that the stored positions show to a verdict that is not compared with the gate's answers.

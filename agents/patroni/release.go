@@ -36,6 +36,8 @@ type release struct {
 	read     []string // the URLs of the nodes whose settings the plan has, unless it protects the slots
 	protects bool     // the primary may have had newer ones, so the release has set ignore_slots
 
+	isInPods       bool // see Scope
+	hadPlaceholder bool // see hold
 	mayBeNoStandby bool // the flag has ended the hold of a standby cluster
 
 	awaited []contender    // the nodes for which the hold waits, if --accept-unverified would end that
@@ -52,7 +54,8 @@ type release struct {
 
 func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
 	r := &release{base: base, done: done, dir: a.dir, wait: a.registerTime, furthest: base.Furthest,
-		memories: map[string]*memory{}, findings: map[string]finding{}, handedOver: map[string]int64{}}
+		memories: map[string]*memory{}, findings: map[string]finding{}, handedOver: map[string]int64{},
+		isInPods: a.isInPods}
 	if base.Holds && done.Change != nil && done.Written[a.dir+"config"] {
 		r.waits = "waits for the first answers of etcd and the nodes" // the run must not end before it has seen the hold
 	}
@@ -90,10 +93,13 @@ func (r *release) advance(ctx context.Context, s *sample) {
 		return
 	}
 	h = r.examine(ctx, s, h)
+	h.HadPlaceholder = h.HadPlaceholder || s.scope.hasPlaceholder()
+	r.hadPlaceholder = h.HadPlaceholder
 	var changes []agents.Change
 	if changes, r.waits = r.next(s, h); len(changes) == 0 {
 		changes = s.scope.remember(h)
 	}
+	changes = r.correctReservation(changes, s.scope, h)
 	// A request that Patroni could not follow yet would replace the released node later.
 	if changes = append(changes, s.scope.changesTo(map[string][]byte{"failover": nil})...); len(changes) == 0 {
 		r.offer = r.offerGivingUp(s)

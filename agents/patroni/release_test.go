@@ -78,6 +78,7 @@ func newWorld(t *testing.T, opt agents.Options, nodes ...*status) *world {
 		w.nodes[name], w.base.Names["http://"+name] = n, name
 	}
 	w.base.addAnswers(w.answers(), "", false)
+	w.base.Reservation = new(Scope).gatherReservationFacts(w.base, readScope(dir, backup.Keys(dir)), w.answers())
 	base := baselineOf(t, nil, w.base)
 	w.unreported = w.base.findUnreported(w.answers())
 	base.Unreported = w.unreported
@@ -529,7 +530,7 @@ func TestLeaderKeyOfALostPrimary(t *testing.T) {
 }
 
 // isFenced reports whether no node can take the leader key.
-func (w *world) isFenced() bool { return string(w.scope().reserved.GetValue()) == noNode }
+func (w *world) isFenced() bool { return w.scope().isReservedForNoNode() }
 
 // A primary that was replaced and still runs gets no leader key, whenever it is seen, and with any flag.
 func TestReplacedPrimaryIsFenced(t *testing.T) {

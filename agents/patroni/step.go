@@ -187,7 +187,7 @@ func (r *release) takeStep(next step, f stepFacts, s *sample, nodes []contender)
 	case fenceSplit:
 		changes := s.scope.remember(f.hold)
 		if !f.hasLeader && s.scope.reserved == nil {
-			changes = append(changes, s.scope.change("leader", []byte(noNode)))
+			changes = append(changes, s.scope.change("leader", []byte(r.noLeader(s.scope, f.hold))))
 		}
 		return changes, f.hold.adviseSplit(s.scope)
 

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 )
@@ -31,7 +32,7 @@ func readDataDir(n *agents.PatroniNode, as Account, dataDir string) {
 	}
 	id, iderr := readSystemID(as, dataDir)
 	n.SystemID = id
-	n.Slotless = isSlotless(as, dataDir)
+	readSlots(n, as, dataDir)
 	readWALDir(n, as, dataDir)
 	for _, name := range []string{"standby.signal", "recovery.signal", "recovery.conf", "backup_label"} {
 		if _, err := as.ReadFile(filepath.Join(dataDir, name)); !errors.Is(err, fs.ErrNotExist) {
@@ -43,16 +44,24 @@ func readDataDir(n *agents.PatroniNode, as Account, dataDir string) {
 	}
 }
 
-// isSlotless reports whether a data dir is known to have no replication slot. Each slot is a directory in pg_replslot.
-func isSlotless(as Account, dataDir string) bool {
+// readSlots adds the replication slots. Each slot is a directory in pg_replslot.
+func readSlots(n *agents.PatroniNode, as Account, dataDir string) {
+	const mostSlots = 1 << 12
 	dir, err := as.Open(filepath.Join(dataDir, "pg_replslot"))
 	if err != nil {
-		return errors.Is(err, fs.ErrNotExist)
+		n.Slotless = errors.Is(err, fs.ErrNotExist)
+		return
 	}
 	defer dir.Close()
 
-	_, err = dir.Readdirnames(1)
-	return errors.Is(err, io.EOF)
+	names, err := dir.Readdirnames(mostSlots)
+	if n.Slotless = errors.Is(err, io.EOF); err != nil {
+		return
+	}
+	n.Slots = map[string]time.Time{}
+	for _, name := range names {
+		n.Slots[name] = createdAt(dir, name)
+	}
 }
 
 // readWALDir adds what the names and times of the files in pg_wal show.

@@ -28,6 +28,8 @@ type PatroniNode struct {
 	Forks map[int64]uint64 `json:"forks,omitempty"`
 	// Slotless reports that the data directory has no replication slot. It is false if that is unknown.
 	Slotless bool `json:"slotless,omitempty"`
+	// Slots has the time of creation of each replication slot, by name. The time is zero if it is unknown.
+	Slots map[string]time.Time `json:"slots,omitempty"`
 }
 
 // patroniFiles are where packages have the configuration of a Patroni that does not run.

@@ -88,7 +88,8 @@ func TestPatroniNodes(t *testing.T) {
 	}
 
 	write("pg/pg_replslot/feed/state", nil)
-	if find().Slotless {
+	n = find()
+	if _, isListed := n.Slots["feed"]; n.Slotless || !isListed {
 		t.Error("the slot is not seen")
 	}
 	if err := os.RemoveAll(filepath.Join(dir, "pg/pg_replslot/feed")); err != nil || !find().Slotless {
