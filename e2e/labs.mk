@@ -92,8 +92,9 @@ bench-requests: ## the requests of serve in a simulated day, on mocks of S3 and 
 bench-disk: packages servers ## the same with smaller databases on a disk that writes MBPS=125 MB/s (needs root)
 	e2e/bench/on-disk.sh $(MBPS) '$(BENCH)'
 
-lab: packages servers ## disasters with real Patroni and PostgreSQL, each row counted (root; PATRONI=3, 4 or a path; SEEDS=100-159 draws them; LABS=3 at once; WITH=COMMIT)
+lab: packages servers ## disasters with real Patroni and PostgreSQL, each row counted (root; PATRONI=3, 4 or a path; POSTGRES=BINDIR; SEEDS=100-159 draws them; LABS=3 at once; WITH=COMMIT)
 	REQUORUM_LAB_PATRONI='$(PATRONI)' REQUORUM_LAB_SEEDS='$(SEEDS)' REQUORUM_LAB_WITH='$(WITH)' \
+	  REQUORUM_LAB_POSTGRES='$(POSTGRES)' \
 	  $(GO) test -v -count 1 -parallel $(LABS) -timeout 10h $(if $(SEEDS),-run '^TestSeeds$$',-skip '^TestDanger') ./e2e/patroni
 
 lab-danger: packages servers ## rows that Patroni loses if etcd is restored by hand or created anew, and with requorum

@@ -5,7 +5,8 @@
 // Each node lives in a process namespace of its own, so that killing its first process is what a power failure is to a
 // machine. That needs root. `make test-full` runs a few short scenarios, `make lab` runs all of them with the Patroni
 // that PATRONI names and prints a table of the results, and `make lab-danger` shows what a plain etcdutl snapshot
-// restore does instead.
+// restore does instead. POSTGRES=DIR selects the programs of another PostgreSQL. `requorum check` runs in a loop beside
+// every repair, restore and rollback.
 //
 // `make lab SEEDS=100-159` plays disasters that the seeds draw, LABS of them at once. A seed fixes the story, but not
 // the timing of the programs. WITH=06bab32 runs the requorum of that commit. A lab that fails keeps its directory, with

@@ -85,7 +85,7 @@ func TestReplicaStaysAway(t *testing.T) {
 			}
 			l.demoted("a")
 
-			r := reported(t, command.Run(t, command.Options{Dir: l.dir}, "sh", "-c", line).Exits(t, command.ExitOK))
+			r := reported(t, l.startMonitored("sh", "-c", line).Wait(t).Exits(t, command.ExitOK))
 			v := r.verdict(t)
 			namesC := func(c agents.Check) bool {
 				return !c.OK && (strings.Contains(c.Detail, l.node("c").restURL()) ||

@@ -1,6 +1,7 @@
 package patroni
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -20,9 +21,10 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
-const (
-	binDir = "/usr/lib/postgresql/15/bin"
+// binDir has the programs of PostgreSQL.
+var binDir = cmp.Or(os.Getenv("REQUORUM_LAB_POSTGRES"), "/usr/lib/postgresql/15/bin")
 
+const (
 	// Patroni's own defaults are 30, 10 and 10; these are the shortest with which a busy machine does well.
 	ttl          = 20
 	loopWait     = 3

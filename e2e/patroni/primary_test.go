@@ -113,7 +113,7 @@ func TestDefaultOutput(t *testing.T) {
 	l.backup()
 	l.lose()
 	l.demoted("a")
-	r := command.Run(t, command.Options{Dir: l.dir}, l.program, "restore", "dcs", "-y")
+	r := l.requorum("restore", "dcs", "-y")
 	r.Exits(t, command.ExitOK, ": a was the primary, and will be again.\n",
 		"PostgreSQL accepts writes on a; the checks continue\n", ": a accepts writes; replicated to b, c; no loss detected\n")
 	if strings.Count(r.Stdout+r.Stderr, "\n") >= 20 {

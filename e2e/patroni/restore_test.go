@@ -75,7 +75,12 @@ func (l *lab) requorum(args ...string) command.Result {
 func (l *lab) begin(args ...string) *command.Command {
 	l.t.Helper()
 	l.configure()
-	l.begun = command.Start(l.t, command.Options{Dir: l.dir}, append([]string{l.program}, args...)...)
+	line := append([]string{l.program}, args...)
+	if slices.Contains(args, "repair") || slices.Contains(args, "restore") || slices.Contains(args, "rollback") {
+		l.begun = l.startMonitored(line...)
+	} else {
+		l.begun = command.Start(l.t, command.Options{Dir: l.dir}, line...)
+	}
 	return l.begun
 }
 
