@@ -73,7 +73,12 @@ func (r *backupRun) spoolImport(ctx context.Context, path string,
 		return nil, fmt.Errorf("it is not a regular file but %s: name a snapshot, or member/snap/db in a data dir",
 			info.Mode().Type())
 	}
-	file, err := r.Spool.Create(info.Size())
+	content, err := dbfile.OpenSnapshotFile(source)
+	if err != nil {
+		return nil, err
+	}
+	defer content.Close()
+	file, err := r.Spool.Create(content.MaxSize)
 	if err != nil {
 		return nil, err
 	}
@@ -86,11 +91,6 @@ func (r *backupRun) spoolImport(ctx context.Context, path string,
 	if in.modified.After(r.started) || r.Saved.File != nil {
 		in.modified = r.started
 	}
-	content, err := dbfile.OpenSnapshotFile(source)
-	if err != nil {
-		return nil, err
-	}
-	defer content.Close()
 	if err := r.read(ctx, content, &spoolWriter{file: file}, info.Size()); err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package backup
 import (
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -33,13 +32,6 @@ func (s Spool) spell(key string) string {
 	}
 	return key
 }
-
-// This much must stay free beside a database in the spool: a share of its size, because it grows until the stream
-// opens, and a fixed amount for other programs that use the disk.
-const (
-	spareShare = 20 // a twentieth
-	spareBytes = 64 << 20
-)
 
 // ErrSpool means that the spool directory cannot take the database: it has no space, is in memory, or is not writable.
 var ErrSpool = errors.New("spool directory")
@@ -108,8 +100,7 @@ func (s Spool) CheckRoom(size int64) error {
 }
 
 func (s Spool) requireRoom(free, size int64) error {
-	size = min(size, math.MaxInt64/2) // an impossible size must not overflow
-	if need := size + size/spareShare + spareBytes; free < need {
+	if need := disk.WithReserve(size); free < need {
 		return fmt.Errorf("%w %s has %s free, but this database needs %s, including a reserve: "+
 			"free some space, or set %s to another disk%s", ErrSpool, s.Dir, catalog.Size(free),
 			catalog.Size(need), s.spell("spool_dir"), archive.MoveAdvice(s.Dir))

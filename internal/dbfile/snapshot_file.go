@@ -3,14 +3,18 @@ package dbfile
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"compress/bzip2"
 	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // The code in snapshot_file*.go reads the etcd snapshots that other programs have written, for import and for --from
@@ -19,22 +23,45 @@ import (
 // maxZstdWindow is the largest window that the program zstd unpacks without a flag.
 const maxZstdWindow = 128 << 20
 
+// maxUnused is how much larger than its pages a packed database may be. bbolt grows a file by 16 MiB.
+const maxUnused = 64 << 20
+
+// A SnapshotFile reads the database in a file.
+type SnapshotFile struct {
+	// MaxSize is the most that Read returns, in bytes. A packed file that expands to more is an error.
+	MaxSize  int64
+	IsPacked bool
+
+	db        io.Reader
+	read      int64
+	io.Closer // the decompressor
+}
+
 // OpenSnapshotFile returns the database in a file, whatever the name of the file is. The file can be compressed with
 // gzip, bzip2 or zstd, and can be a zip or tar archive with one database.
 //
 // Open reads only the first pages, and returns a [*CheckError] if they are not those of a database. The caller
 // checks the rest, and closes both the result and f.
-func OpenSnapshotFile(f *os.File) (io.ReadCloser, error) {
-	file := bufio.NewReader(f)
-	if hasAt(file, 0, "PK\x03\x04") {
-		return openZip(f)
-	}
-	unpacked, err := decompress(file)
+func OpenSnapshotFile(f *os.File) (*SnapshotFile, error) {
+	info, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
-	var db io.Reader
-	if content := bufio.NewReader(unpacked); hasAt(content, 257, "ustar") {
+	file := bufio.NewReader(f)
+	var unpacked io.ReadCloser
+	if hasAt(file, 0, "PK\x03\x04") {
+		unpacked, err = openZip(f, info.Size())
+	} else {
+		unpacked, err = decompress(file)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	var db *databaseStream
+	content := bufio.NewReader(unpacked)
+	isTar := hasAt(content, 257, "ustar")
+	if isTar {
 		db, err = openTar(content)
 	} else {
 		db, err = checkStart(content)
@@ -42,19 +69,25 @@ func OpenSnapshotFile(f *os.File) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, errors.Join(explainCut(err), unpacked.Close())
 	}
-	return unpackedFile{db, unpacked}, nil
+	if _, isPlain := unpacked.(plainFile); isPlain && !isTar {
+		return &SnapshotFile{MaxSize: info.Size(), db: db, Closer: unpacked}, nil
+	}
+	return &SnapshotFile{MaxSize: db.size + maxUnused, IsPacked: true, db: db, Closer: unpacked}, nil
 }
 
-// An unpackedFile is a database, with the decompressor that it comes from.
-type unpackedFile struct {
-	db io.Reader
-	io.Closer
-}
-
-func (u unpackedFile) Read(p []byte) (int, error) {
-	n, err := u.db.Read(p)
+func (s *SnapshotFile) Read(p []byte) (int, error) {
+	n, err := s.db.Read(p)
+	if s.read += int64(n); s.IsPacked && s.read > s.MaxSize {
+		return 0, fmt.Errorf("it expands to over %s more than its database of %s: if you trust the file, unpack it, "+
+			"and name the snapshot", catalog.Size(maxUnused), catalog.Size(s.MaxSize-maxUnused))
+	}
 	return n, explainCut(err)
 }
+
+// A plainFile is a file that is not compressed.
+type plainFile struct{ io.Reader }
+
+func (plainFile) Close() error { return nil }
 
 // explainCut names the cause if a packed file ends too early.
 func explainCut(err error) error {
@@ -90,24 +123,38 @@ func decompress(file *bufio.Reader) (io.ReadCloser, error) {
 	case hasAt(file, 0, "\xfd7zXZ\x00"):
 		return nil, errors.New("it is compressed with xz: unpack it with xz -d first")
 	}
-	return io.NopCloser(file), nil
+	return plainFile{file}, nil
+}
+
+// A databaseStream is a stream that begins as a bbolt database.
+type databaseStream struct {
+	io.Reader
+	size int64 // of its pages in bytes, as the meta page states it
 }
 
 // checkStart reads the first pages of a stream, and returns the whole stream if they are those of a bbolt database.
 // Otherwise the error is a [*CheckError], or that of the stream.
-func checkStart(r io.Reader) (io.Reader, error) {
+func checkStart(r io.Reader) (*databaseStream, error) {
 	var head bytes.Buffer
+	var m meta
 	var err error
-	for _, pageSize := range []int64{minPageSize, maxPageSize} { // the second meta page replaces a damaged first one
-		if _, err := head.ReadFrom(io.LimitReader(r, pageSize+pageHeaderSize+metaSize)); err != nil {
+	// The second meta page can be newer than the first one, and replaces a damaged one.
+	secondPage := int64(minPageSize)
+	for range 2 {
+		if _, err := head.ReadFrom(io.LimitReader(r, secondPage+pageHeaderSize+metaSize-int64(head.Len()))); err != nil {
 			return nil, err
 		}
-		if _, err = readMeta(bytes.NewReader(head.Bytes())); err == nil {
-			return io.MultiReader(&head, r), nil
-		}
+		m, err = readMeta(bytes.NewReader(head.Bytes()))
+		secondPage = int64(cmp.Or(m.pageSize, maxPageSize))
 	}
 	if head.Len() == 0 {
 		err = errors.New("the file is empty")
 	}
-	return nil, &CheckError{Stage: StageStructure, Err: err}
+	if err != nil {
+		return nil, &CheckError{Stage: StageStructure, Err: err}
+	}
+
+	const mostPages = math.MaxInt64 / 4 / maxPageSize          // an impossible size must not overflow
+	size := int64(min(m.pages, mostPages)) * int64(m.pageSize) //nolint:gosec // see above
+	return &databaseStream{io.MultiReader(&head, r), size}, nil
 }

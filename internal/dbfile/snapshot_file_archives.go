@@ -3,7 +3,6 @@ package dbfile
 import (
 	"archive/tar"
 	"archive/zip"
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -15,9 +14,6 @@ import (
 // maxSkipped is how much of other files may come before the database in a tar archive, which has no index. Scripts add
 // certificates and manifests. An archive with more is probably no backup of etcd, and can take minutes to unpack.
 const maxSkipped = 64 << 20
-
-// maxUnused is how much larger than its pages a database in a zip archive may be. bbolt grows a file by 16 MiB.
-const maxUnused = 64 << 20
 
 var errNoDatabase = &CheckError{Stage: StageStructure,
 	Err: errors.New("no file in the archive is a bbolt database, as a snapshot of etcd is")}
@@ -31,12 +27,8 @@ func twoDatabases(first, second string) error {
 func isOtherFile(err error) bool { return errors.As(err, new(*CheckError)) }
 
 // openZip opens the only database in a zip archive.
-func openZip(f *os.File) (io.ReadCloser, error) {
-	info, err := f.Stat()
-	if err != nil {
-		return nil, err
-	}
-	archive, err := zip.NewReader(f, info.Size())
+func openZip(f *os.File, size int64) (io.ReadCloser, error) {
+	archive, err := zip.NewReader(f, size)
 	if err != nil {
 		return nil, fmt.Errorf("read the zip archive: %w", err)
 	}
@@ -58,7 +50,7 @@ func openZip(f *os.File) (io.ReadCloser, error) {
 	return found.Open()
 }
 
-// checkZipEntry returns an error unless an entry begins as a database, and has about the size of that database.
+// checkZipEntry returns an error unless an entry begins as a database.
 func checkZipEntry(entry *zip.File) error {
 	if entry.Flags&1 != 0 {
 		return errors.New("it has a password: unpack it, and name the snapshot")
@@ -68,24 +60,12 @@ func checkZipEntry(entry *zip.File) error {
 		return err
 	}
 	defer r.Close()
-	head, err := io.ReadAll(io.LimitReader(r, maxPageSize+pageHeaderSize+metaSize)) // with both meta pages
-	if err != nil {
-		return err
-	}
-	m, err := readMeta(bytes.NewReader(head))
-	if err != nil {
-		return &CheckError{Stage: StageStructure, Err: err}
-	}
-
-	if used := m.pages * uint64(m.pageSize); entry.UncompressedSize64 > used+maxUnused {
-		return fmt.Errorf("it expands to %d bytes, but its database has %d, and the limit is %s more: if you trust "+
-			"the archive, unpack it, and name the snapshot", entry.UncompressedSize64, used, catalog.Size(maxUnused))
-	}
-	return nil
+	_, err = checkStart(r)
+	return err
 }
 
 // openTar opens the first database in a tar archive. If another one follows, the end of the first is an error.
-func openTar(content io.Reader) (io.Reader, error) {
+func openTar(content io.Reader) (*databaseStream, error) {
 	archive := tar.NewReader(content)
 	for skipped := int64(0); skipped <= maxSkipped; {
 		entry, db, err := nextInTar(archive)
@@ -95,7 +75,7 @@ func openTar(content io.Reader) (io.Reader, error) {
 		case err != nil:
 			return nil, err
 		case db != nil:
-			return io.MultiReader(db, tarRest{archive, entry.Name}), nil
+			return &databaseStream{io.MultiReader(db, tarRest{archive, entry.Name}), db.size}, nil
 		}
 		skipped += entry.Size + 512 // with its header
 	}
@@ -104,7 +84,7 @@ func openTar(content io.Reader) (io.Reader, error) {
 }
 
 // nextInTar returns the next entry of an archive, and its content if that is a database. The last error is io.EOF.
-func nextInTar(archive *tar.Reader) (entry *tar.Header, db io.Reader, err error) {
+func nextInTar(archive *tar.Reader) (entry *tar.Header, db *databaseStream, err error) {
 	if entry, err = archive.Next(); err == nil {
 		db, err = checkStart(archive)
 	}

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
+	bolt "go.etcd.io/bbolt"
 )
 
 // An snapfileEntry is a file of an archive, or a directory if its name ends with a slash.
@@ -140,15 +141,45 @@ func TestLargeFileIsRefusedAtItsStart(t *testing.T) {
 	}
 }
 
-func TestZipThatExpandsIsRefused(t *testing.T) {
+func TestFileThatExpandsIsRefused(t *testing.T) {
 	db := database(t)
-	padded := func(n int) []byte { return zipped(snapfileEntry{"db", append(db, make([]byte, n)...)}) }
-	if got, _, err := read(t, padded(maxUnused+1<<20)); len(got) > 0 || err == nil ||
-		!strings.Contains(err.Error(), "expands to") {
-		t.Errorf("%d bytes were unpacked: %v", len(got), err)
+	padded := append(db, make([]byte, maxUnused+8<<20)...)
+	for name, pack := range map[string]func([]byte) []byte{
+		"gzip":   gzipped,
+		"zstd":   func(b []byte) []byte { return must(zstd.NewWriter(nil)).EncodeAll(b, nil) },
+		"zip":    func(b []byte) []byte { return zipped(snapfileEntry{"db", b}) },
+		"tar.gz": func(b []byte) []byte { return gzipped(tarred(snapfileEntry{"db", b})) },
+	} {
+		if got, _, err := read(t, pack(padded)); err == nil || len(got) > len(db)+maxUnused {
+			t.Errorf("%s: %d bytes were unpacked: %v", name, len(got), err)
+		}
+		if _, _, err := read(t, pack(padded[:len(db)+16<<20])); err != nil {
+			t.Errorf("%s: the file of a member, which bbolt has grown: %v", name, err)
+		}
 	}
-	if _, _, err := read(t, padded(16<<20)); err != nil {
-		t.Errorf("the file of a member, which bbolt has grown: %v", err)
+	if got, _, err := read(t, padded); err != nil || len(got) != len(padded) {
+		t.Errorf("the unpacked file: %d bytes, %v", len(got), err)
+	}
+}
+
+// The limit follows the newer meta page, which knows a database that one transaction has grown.
+func TestSizeIsOfTheNewerMetaPage(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "db")
+	db := must(bolt.Open(path, 0o600, &bolt.Options{NoSync: true}))
+	defer db.Close()
+	for i := range byte(2) { // each page is the newer one once
+		var size int64
+		if err := errors.Join(db.Update(func(tx *bolt.Tx) error {
+			return must(tx.CreateBucket([]byte{i})).Put([]byte("key"), make([]byte, 1<<20))
+		}), db.View(func(tx *bolt.Tx) error {
+			size = tx.Size()
+			return nil
+		})); err != nil {
+			t.Fatal(err)
+		}
+		if got := must(checkStart(bytes.NewReader(must(os.ReadFile(path))))).size; got != size {
+			t.Errorf("after transaction %d: %d bytes, want %d", i, got, size)
+		}
 	}
 }
 

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -78,9 +80,24 @@ func FileSource(path string, size int64) *Source {
 			return err
 		}
 		defer db.Close()
+		if db.IsPacked { // the caller knows only the size of the file
+			if err := requireRoom(dst, db.MaxSize); err != nil {
+				return err
+			}
+		}
 		return copyTo(ctx, dst, db, progress)
 	}
 	return &Source{Kind: KindFile, ID: path, Size: size, Write: write}
+}
+
+// requireRoom returns an error if the disk of dst is known to have too little space for an unpacked database.
+func requireRoom(dst *os.File, size int64) error {
+	dir := disk.NearestExisting(filepath.Dir(dst.Name()))
+	if free, err := disk.Free(dir); err == nil && free < disk.WithReserve(size) {
+		return fmt.Errorf("%s has %s free, but the unpacked database needs %s, including a reserve: free some space, "+
+			"or set spool_dir to another disk", dir, catalog.Size(free), catalog.Size(disk.WithReserve(size)))
+	}
+	return nil
 }
 
 // RunningSource returns the running cluster as a source: the member that a backup would choose. It is read as a
