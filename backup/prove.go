@@ -38,13 +38,14 @@ const (
 func (r *backupRun) compare(ctx context.Context, source *clusterState, m etcd.MemberStatus,
 	earlier, manifest *catalog.Manifest) error {
 	isIt := func(s etcd.MemberStatus) bool { return s.MemberID == m.MemberID }
-	d := source.difference
+	d, own := source.difference, etcd.Hash(manifest.HashKV)
+	isOtherHash := own.Revision == d.Hash.Revision && own != d.Hash // the snapshot is not what the members have hashed
 	switch {
 	case r.Prove:
 	case d.What != "" && len(d.Outvoted) == 0:
 		manifest.Comparison = &catalog.Comparison{Failure: "members have different data, and no majority agrees"}
 		return nil
-	case slices.ContainsFunc(d.Agreed, isIt):
+	case slices.ContainsFunc(d.Agreed, isIt) && !isOtherHash:
 		manifest.Comparison = r.newComparison(source)
 		return nil
 	case r.Run != "":
@@ -62,7 +63,7 @@ func (r *backupRun) compare(ctx context.Context, source *clusterState, m etcd.Me
 	if r.Prove || len(others) > 0 && source.isLarge {
 		done = r.startStage(StageProve, 0)
 	}
-	proof, err := r.vote(ctx, source, memberHash{m, etcd.Hash(manifest.HashKV)}, others)
+	proof, err := r.vote(ctx, source, memberHash{m, own}, others)
 	done(proof.Detail)
 	switch {
 	case err != nil:
@@ -125,7 +126,7 @@ func (r *backupRun) vote(ctx context.Context, source *clusterState, own memberHa
 		if hashes = append(hashes, memberHash{m, hash}); at < 0 {
 			continue
 		}
-		source.difference.Agreed = []etcd.MemberStatus{hashes[at].MemberStatus, m}
+		source.difference.Agreed, source.difference.Hash = []etcd.MemberStatus{hashes[at].MemberStatus, m}, hash
 		for _, h := range hashes {
 			if h.hash != hash {
 				source.difference.Outvoted = append(source.difference.Outvoted, h.MemberStatus)
@@ -181,7 +182,7 @@ func (r *backupRun) requestHash(ctx context.Context, m etcd.MemberStatus, revisi
 	ctx, cancel := context.WithTimeout(ctx, hashTimeout)
 	defer cancel()
 	for {
-		hash, err := r.Client.HashKV(ctx, m.Endpoint, revision)
+		hash, err := r.Client.ComputeHash(ctx, m, revision)
 		if !errors.Is(err, etcd.ErrFutureRevision) || timeout.Sleep(ctx, hashRetry) != nil {
 			return hash, err
 		}

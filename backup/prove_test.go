@@ -9,10 +9,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/etcd"
@@ -92,6 +95,64 @@ func TestWrongValueIsOutvoted(t *testing.T) {
 				t.Errorf("without a third member: %+v, alerts %q, %v", r.Comparison, r.Alerts, err)
 			}
 		})
+	}
+}
+
+// A cluster is idle at the revision of its last compaction, for which its members remember their hashes.
+func TestWrongValueAfterCompaction(t *testing.T) {
+	t.Parallel()
+	for _, version := range etcdtest.UsualVersions() {
+		t.Run(version, func(t *testing.T) { testWrongValueAfterCompaction(t, version) })
+	}
+}
+
+func testWrongValueAfterCompaction(t *testing.T, version string) {
+	servers := etcdtest.StartCluster(t, etcdtest.Options{Version: version})
+	admin, typed := servers.Client(t), servers.Members[0]
+	etcdtest.Put(t, admin, "/balance", "the right value")
+	etcdtest.Put(t, admin, "/gone", "x")
+	last, err := admin.Delete(t.Context(), "/gone")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := admin.Compact(t.Context(), last.Header.Revision, clientv3.WithCompactPhysical()); err != nil {
+		t.Fatal(err)
+	}
+	b := newBed(t, servers)
+	b.awaitUsable(t, typed.ClientURL, 3, false)
+	first := b.take(t)
+	if len(first.Comparison.Agreed) < 2 || len(first.Alerts) > 0 {
+		t.Fatalf("a healthy cluster: %+v, alerts %q", first.Comparison, first.Alerts)
+	}
+
+	// A restart would empty the member's memory.
+	file, err := os.OpenFile(filepath.Join(typed.DataDir, "member", "snap", "db"), os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	data, err := io.ReadAll(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, at := range regexp.MustCompile("the right value").FindAllIndex(data, -1) {
+		if _, err := file.WriteAt([]byte("the wrong value"), int64(at[0])); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	for _, prove := range []bool{false, true} {
+		o := b.options()
+		o.Prove = prove
+		r, err := backup.Take(t.Context(), o)
+		if err != nil || r.HashKV != first.HashKV || r.Line != first.Line || len(r.Alerts) != 1 ||
+			!slices.Equal(r.Comparison.Outvoted, []string{etcd.HexID(typed.ID(t))}) {
+			t.Fatalf("prove %v: hash %v in %s, want %v in %s; %+v, alerts %q, %v", prove, r.HashKV, r.Line,
+				first.HashKV, first.Line, r.Comparison, r.Alerts, err)
+		}
+	}
+	if err := b.client.DisarmCorrupt(t.Context()); !errors.Is(err, etcd.ErrNotProvenEqual) {
+		t.Errorf("the members count as equal: %v", err)
 	}
 }
 

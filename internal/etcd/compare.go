@@ -34,6 +34,7 @@ type Difference struct {
 	Outvoted []MemberStatus
 	// Agreed are the members that are not outvoted, and have the hash of another member. It is empty without hashes.
 	Agreed []MemberStatus
+	Hash   Hash // of Agreed
 }
 
 // IsLarge reports whether a hash would stall the writers of the member for too long; see [SmallDatabase].
@@ -100,7 +101,7 @@ func (c *Client) CompareData(ctx context.Context, all []MemberStatus) Difference
 	c.eachEndpoint(func(_ int, e *endpoint) {
 		for i := range members {
 			if m := &members[i]; m.Endpoint == e.name {
-				m.hash, _ = c.HashKV(hashing, e.name, common) // the zero hash differs from no other
+				m.hash, _ = c.ComputeHash(hashing, m.before, common) // the zero hash differs from no other
 			}
 		}
 	})
@@ -108,7 +109,7 @@ func (c *Client) CompareData(ctx context.Context, all []MemberStatus) Difference
 	for _, m := range members {
 		agrees := func(o content) bool { return o.MemberID != m.MemberID && o.hash == m.hash }
 		if m.hash != (Hash{}) && !d.Outvotes(m.MemberID) && slices.ContainsFunc(members, agrees) {
-			d.Agreed = append(d.Agreed, m.MemberStatus)
+			d.Agreed, d.Hash = append(d.Agreed, m.MemberStatus), m.hash
 		}
 	}
 	return d

@@ -42,7 +42,7 @@ func (c *Client) proveEqual(ctx context.Context) error {
 	}
 	var first Hash
 	for i, s := range serving {
-		hash, err := c.HashKV(ctx, s.Endpoint, s.Revision)
+		hash, err := c.ComputeHash(ctx, s, s.Revision)
 		if err != nil {
 			return err
 		}

@@ -48,6 +48,23 @@ func (c *Client) HashKV(ctx context.Context, endpoint string, revision int64) (H
 	return h, nil
 }
 
+// ComputeHash is [Client.HashKV] for a hash of the data that the member has now. m is its status from a moment ago.
+//
+// For the revision of a compaction, etcd returns the hash that it computed during this compaction, and so hides later
+// damage. An idle cluster can stay at that revision. A request for the current revision always reads the database.
+func (c *Client) ComputeHash(ctx context.Context, m MemberStatus, revision int64) (Hash, error) {
+	if isIdle := m.Revision == revision; isIdle {
+		current, err := c.HashKV(ctx, m.Endpoint, 0)
+		if err != nil || current.Revision == revision {
+			return current, err
+		}
+		if current.CompactRevision >= revision {
+			return Hash{}, fmt.Errorf("%w: at revision %d", ErrCompacted, current.CompactRevision)
+		}
+	}
+	return c.HashKV(ctx, m.Endpoint, revision)
+}
+
 // Comparison is the result of [Hash.Compare].
 type Comparison int
 
