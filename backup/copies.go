@@ -32,7 +32,7 @@ func MakeUp(ctx context.Context, policy catalog.Policy, repo *repository.Reposit
 		return 0, err
 	}
 	current, _ := h.Current()
-	takesPlain := func(store string) bool { return repo.CheckPlainCopy(h.Snaps, store) == nil }
+	takesPlain := func(store string) bool { return repo.CheckPlainCopy(ctx, h.Snaps, store) == nil }
 	refusesPlain := slices.DeleteFunc(repo.Stores(), takesPlain)
 	for _, d := range applyPolicy(policy, now, current.Line, h.Snaps, h.Marks) {
 		s := d.Snapshot

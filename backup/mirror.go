@@ -28,12 +28,13 @@ type StoreLack struct {
 }
 
 // FindStoreLack returns what a store lacks. It is an error if no other store has a backup.
-func FindStoreLack(repo *repository.Repository, h *history.History, store string) (lack StoreLack, err error) {
+func FindStoreLack(ctx context.Context, repo *repository.Repository, h *history.History,
+	store string) (lack StoreLack, err error) {
 	if h.SnapsErr != nil {
 		return lack, h.SnapsErr
 	}
 	snaps := h.Snaps
-	lack.Withheld = repo.CheckPlainCopy(snaps, store)
+	lack.Withheld = repo.CheckPlainCopy(ctx, snaps, store)
 	others := slices.DeleteFunc(repo.Stores(), func(name string) bool { return name == store })
 	empty := history.HoldingsOf(others, snaps, nil).Names(history.StoreEmpty)
 	for _, s := range snaps {
@@ -113,7 +114,7 @@ func CopyChanges(ctx context.Context, repo *repository.Repository, h *history.Hi
 	if err := h.Unlisted(); err != nil {
 		return 0, err
 	}
-	if repo.CheckPlainCopy(h.Snaps, store) != nil {
+	if repo.CheckPlainCopy(ctx, h.Snaps, store) != nil {
 		r.Streams = slices.DeleteFunc(slices.Clone(r.Streams), func(s *archive.Stream) bool { return !s.Encrypted })
 	}
 	r.Backups = slices.DeleteFunc(slices.Clone(h.Snaps), catalog.Snapshot.Failed)

@@ -174,3 +174,22 @@ if requorum check --wait 0 >stored 2>&1; then false; fi
 cat daily stored; grep "spool_dir $PWD/s has" daily; grep "spool_dir $PWD/s has" stored
 if grep /proc/ daily stored; then false; fi`).Exits(t, command.ExitOK)
 }
+
+// Plain text begins on a share that ignores modes only on request, as in a bucket. A plain job that runs there goes on.
+func TestShareThatIgnoresModes(t *testing.T) {
+	t.Parallel()
+	besideShare(t, `rm requorum.yaml
+flags="dcs --endpoints 127.0.0.1:2379 --spool-dir s --allow-tmpfs-spool --store"
+ends 0 backup $flags mnt/running
+echo no-modes >faults
+ends 0 backup $flags mnt/running
+ends 14 backup $flags mnt/new; test ! -e mnt/new
+ends 0 backup $flags mnt/new --unencrypted; ends 0 backup $flags mnt/new
+ends 0 keygen --file key; ends 0 backup $flags mnt/sealed --recipient $(grep -om1 'age1[a-z0-9]*' key)
+
+printf 'stores: {near: {file: %s}, far: {file: %s}}\nclusters: {dcs: {stores: [near, far]}}\n' $PWD/near $PWD/mnt/copy \
+	>requorum.yaml
+ends 14 copy dcs --to far; test ! -e mnt/copy
+ends 0 copy dcs --to far --unencrypted
+test -z "$(find export -name '.probe-*')"`).Exits(t, command.ExitOK)
+}

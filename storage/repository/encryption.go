@@ -11,6 +11,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/requorum/requorum/internal/archive"
+	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -30,6 +31,7 @@ type encryptionFacts struct {
 	identityErr error // why the identities could not be read
 
 	buckets  []string          // the stores to write to that are not directories
+	exposed  string            // a directory to write to that ignores modes, and so counts as a bucket; or ""
 	newest   *catalog.Manifest // of this etcd; nil if no backup is known
 	unlisted error             // why there can be other backups
 }
@@ -56,7 +58,7 @@ func decideEncryption(f encryptionFacts) ([]age.Recipient, error) {
 			ErrPlainText, f.newest.ID, f.newest.Cluster)
 
 	// No backup is known.
-	case len(keys) == 0 && f.identityErr == nil && len(f.buckets) == 0:
+	case len(keys) == 0 && f.identityErr == nil && len(f.buckets) == 0 && f.exposed == "":
 		return nil, nil
 	case f.unlisted != nil || f.identityErr != nil:
 		return nil, cmp.Or(f.unlisted, f.identityErr)
@@ -65,8 +67,23 @@ func decideEncryption(f encryptionFacts) ([]age.Recipient, error) {
 	case len(keys) > 0:
 		return nil, fmt.Errorf("%w: the first backup needs a recipient, because there is not exactly one key to "+
 			"derive it from", ErrPlainText)
+	case f.exposed != "":
+		return nil, fmt.Errorf("%w: other users can read the files in store %s, whose file system ignores their mode, "+
+			"so its first backup needs a recipient", ErrPlainText, f.exposed)
 	}
 	return nil, fmt.Errorf("%w: the first backup in a bucket needs a recipient", ErrPlainText)
+}
+
+// decideFor is decideEncryption for some stores. If only their file modes would protect the first backup, it tests them.
+func decideFor(ctx context.Context, f encryptionFacts, stores []Named) ([]age.Recipient, error) {
+	to, err := decideEncryption(f)
+	if reliesOnModes := err == nil && len(to) == 0 && !f.unencrypted && f.newest == nil; !reliesOnModes {
+		return to, err
+	}
+	if i := slices.IndexFunc(stores, func(s Named) bool { return storage.IgnoresModes(ctx, s.Store) }); i >= 0 {
+		f.exposed = stores[i].Name
+	}
+	return decideEncryption(f)
 }
 
 // ForWriting returns the repository with the recipients that new backups and captured changes get. Every writer calls
@@ -74,7 +91,7 @@ func decideEncryption(f encryptionFacts) ([]age.Recipient, error) {
 //
 // The error is [ErrPlainText] if the first backup in a bucket, or one after an encrypted backup, would be plain text.
 // An identity implies its recipient for the first backup, and if it is the only recipient of the newest one. Any other
-// error means that a store or the identity could not be read.
+// error means that a store or the identity could not be read. A directory that ignores file modes counts as a bucket.
 func (r *Repository) ForWriting(ctx context.Context) (*Repository, error) {
 	f := encryptionFacts{recipients: r.recipients, unencrypted: r.options.Unencrypted, buckets: r.buckets}
 	if r.FollowsBackups() {
@@ -86,7 +103,7 @@ func (r *Repository) ForWriting(ctx context.Context) (*Repository, error) {
 
 	own := *r
 	var err error
-	if own.recipients, err = decideEncryption(f); err != nil {
+	if own.recipients, err = decideFor(ctx, f, r.stores); err != nil {
 		return nil, err
 	}
 	return &own, nil
@@ -165,7 +182,7 @@ func IsWrittenAfter(a, b catalog.Snapshot) bool {
 // CheckPlainCopy returns [ErrPlainText] if a store may not get copies of unencrypted backups and changes: if the newest
 // backup is encrypted, or if they would be the first backups in a bucket. backups are those of all stores, marked by
 // [catalog.Mark].
-func (r *Repository) CheckPlainCopy(backups []catalog.Snapshot, store string) error {
+func (r *Repository) CheckPlainCopy(ctx context.Context, backups []catalog.Snapshot, store string) error {
 	f := encryptionFacts{unencrypted: r.options.Unencrypted}
 	if slices.Contains(r.buckets, store) {
 		f.buckets = []string{store}
@@ -175,6 +192,7 @@ func (r *Repository) CheckPlainCopy(backups []catalog.Snapshot, store string) er
 	if newest, _ := NewestWritten(backups); newest.Encrypted || slices.ContainsFunc(backups, isPlainThere) {
 		f.newest = r.describeListed(newest)
 	}
-	_, err := decideEncryption(f)
+	target := slices.DeleteFunc(slices.Clone(r.stores), func(s Named) bool { return s.Name != store })
+	_, err := decideFor(ctx, f, target)
 	return err
 }

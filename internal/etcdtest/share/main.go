@@ -7,6 +7,7 @@
 //	hang-write  the next write adds hang
 //	slow        each write takes a second, and the sync of a file 20
 //	no-links    there are no hard links, and no rename that refuses to overwrite
+//	no-modes    everyone can read a new file
 //	no-rename   there is no rename at all
 package main
 
@@ -107,6 +108,13 @@ func (s *share) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 
 	s.wait()
 	return s.RawFileSystem.Fsync(cancel, in)
+}
+
+func (s *share) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {
+	if s.has("no-modes") {
+		in.Mode |= 0o044
+	}
+	return s.RawFileSystem.Create(cancel, in, name, out)
 }
 
 func (s *share) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {

@@ -66,7 +66,7 @@ func runCopy(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, nam
 	}
 	h := history.Load(ctx, repo)
 	h.Warn(t.Log())
-	lack, err := backup.FindStoreLack(repo, h, to)
+	lack, err := backup.FindStoreLack(ctx, repo, h, to)
 	if err != nil {
 		return err
 	}
