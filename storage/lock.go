@@ -84,7 +84,7 @@ func (r LockRule) At(t time.Time) Lock {
 type LockingBucket interface {
 	// Rule returns the configured lock.
 	Rule() LockRule
-	// Lock returns the lock that the server reports for an object. It can have ended.
+	// Lock returns the lock that the server reports for an object. It can have ended. A missing key is fs.ErrNotExist.
 	Lock(ctx context.Context, key, version string) (Lock, error)
 	// SetLock replaces the lock of an object. Servers refuse a weaker one.
 	SetLock(ctx context.Context, key, version string, l Lock) error
@@ -95,6 +95,19 @@ type LockingBucket interface {
 // LockingBucketOf returns the bucket below a store, and the prefix that the store's keys have in it.
 func LockingBucketOf(store any) (b LockingBucket, prefix string, ok bool) {
 	return find[LockingBucket](store)
+}
+
+// ExtendLock locks an object for at least as long as one that is written now. A lock in force keeps its mode.
+func ExtendLock(ctx context.Context, b LockingBucket, key, version string, now time.Time) error {
+	want := b.Rule().At(now)
+	has, _ := b.Lock(ctx, key, version) // SetLock does not need the right to read it
+	if !has.Until.Before(want.Until) {
+		return nil
+	}
+	if has.Until.After(now) {
+		want.Mode = has.Mode
+	}
+	return b.SetLock(ctx, key, version, want)
 }
 
 // A Version is one content that a key has had.

@@ -2,6 +2,8 @@ package archive
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"maps"
 	"sync"
 	"time"
@@ -19,25 +21,44 @@ type lockCache struct {
 
 type lockAnswer struct {
 	storage.Lock
-	key   string
-	asked time.Time
+	backup string // its prefix
+	asked  time.Time
 }
 
-// read returns the lock of an object.
-func (m *lockCache) read(ctx context.Context, b storage.LockingBucket, key, version string) (storage.Lock, error) {
-	m.mu.Lock()
-	last := m.last
-	m.mu.Unlock()
-	if last.key == key && time.Since(last.asked) < time.Hour {
+// readLock returns the lock of a backup, which is that of the object whose lock ends first. The store must be a
+// [storage.LockingBucket].
+func (v *View) readLock(ctx context.Context, b catalog.Snapshot) (weakest storage.Lock, _ error) {
+	v.locks.mu.Lock()
+	last := v.locks.last
+	v.locks.mu.Unlock()
+	if last.backup == b.Prefix && time.Since(last.asked) < time.Hour {
 		return last.Lock, nil
 	}
-	l, err := b.Lock(ctx, key, version)
-	if err == nil {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		m.last = lockAnswer{l, key, time.Now()}
+
+	bucket, prefix, _ := storage.LockingBucketOf(v)
+	for i, key := range []string{b.ManifestKey(), b.DataKey(), b.FactsKey()} {
+		l, err := bucket.Lock(ctx, prefix+key, v.oldest(key))
+		if i > 0 && errors.Is(err, fs.ErrNotExist) { // facts are optional, and a missing database is reported as damage
+			continue
+		}
+		if err != nil {
+			return storage.Lock{}, err
+		}
+		if i == 0 || l.Until.Before(weakest.Until) {
+			weakest = l
+		}
+		if weakest.Until.IsZero() {
+			break
+		}
 	}
-	return l, err
+
+	// A missing lock is a problem, which must not last longer than a stray response.
+	if isMissing := v.Rule().For > 0 && weakest.Until.IsZero(); !isMissing {
+		v.locks.mu.Lock()
+		defer v.locks.mu.Unlock()
+		v.locks.last = lockAnswer{weakest, b.Prefix, time.Now()}
+	}
+	return weakest, nil
 }
 
 // NoteLocked records that a lock has kept a backup from being deleted. The next attempt is due when the configured lock

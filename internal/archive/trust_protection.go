@@ -13,13 +13,13 @@ import (
 // A Protection is whether a store refuses to delete its newest backup.
 type Protection struct {
 	Text string // for a person; it follows the name of the store
-	// LacksLock reports that the server knows no lock of a backup that the configured lock should still protect.
+	// LacksLock reports that the server knows no lock of an object that the configured lock should still protect.
 	LacksLock bool
 }
 
-// ReadProtection asks the server about the newest backup of the store. snaps are just listed.
+// ReadProtection asks the server about each object of the store's newest backup. snaps are just listed.
 func (v *View) ReadProtection(ctx context.Context, snaps []catalog.Snapshot, now time.Time) Protection {
-	b, prefix, ok := storage.LockingBucketOf(v)
+	b, _, ok := storage.LockingBucketOf(v)
 	if !ok {
 		return Protection{Text: "is not known to refuse deletion"}
 	}
@@ -28,8 +28,7 @@ func (v *View) ReadProtection(ctx context.Context, snaps []catalog.Snapshot, now
 	snaps = copiesIn(v.Name, snaps)
 	if len(snaps) > 0 {
 		newest := snaps[len(snaps)-1]
-		key := newest.ManifestKey()
-		lock, err := v.locks.read(ctx, b, prefix+key, v.oldest(key))
+		lock, err := v.readLock(ctx, newest)
 		p = lockFacts{rule: b.Rule(), taken: newest.Time, reported: lock, err: err}.judge(now)
 	}
 

@@ -1,6 +1,8 @@
 package archive
 
 import (
+	"context"
+	"io/fs"
 	"strings"
 	"testing"
 	"time"
@@ -56,4 +58,44 @@ func TestUnextendedLock(t *testing.T) {
 	expect("on a day without changes", f.time(50), false)
 	f.must(v.Extend(t.Context(), f.time(26), base.ManifestKey()))
 	expect("after the extension", f.time(26), false)
+}
+
+// lockedObjects is a bucket that reports these locks. Other objects are missing.
+type lockedObjects struct {
+	storage.Store
+	storage.LockingBucket
+	locks map[string]storage.Lock
+}
+
+func (lockedObjects) Rule() storage.LockRule { return storage.LockRule{For: day, Mode: "governance"} }
+
+func (lockedObjects) Unversioned() string { return "" }
+
+func (b lockedObjects) Lock(_ context.Context, key, _ string) (storage.Lock, error) {
+	if l, exists := b.locks[key]; exists {
+		return l, nil
+	}
+	return storage.Lock{}, fs.ErrNotExist
+}
+
+func TestEveryObjectNeedsItsLock(t *testing.T) {
+	now := time.Now()
+	b := catalog.NewSnapshot(catalog.NewID(catalog.KindLine), now, 1, true).In("main")
+	keys := []string{b.ManifestKey(), b.DataKey(), b.FactsKey()}
+	for _, unlocked := range keys {
+		bucket := lockedObjects{locks: map[string]storage.Lock{}}
+		for _, key := range keys {
+			bucket.locks[key] = bucket.Rule().At(now)
+		}
+		v := NewView("main", bucket)
+		lacksLock := func() bool { return v.ReadProtection(t.Context(), []catalog.Snapshot{b}, now).LacksLock }
+
+		if bucket.locks[unlocked] = (storage.Lock{}); !lacksLock() {
+			t.Errorf("%s has no lock, and the backup counts as locked", unlocked)
+		}
+		bucket.locks[unlocked] = bucket.Rule().At(now)
+		if delete(bucket.locks, b.FactsKey()); lacksLock() {
+			t.Errorf("%s has its lock again, and a backup without facts counts as unlocked", unlocked)
+		}
+	}
 }

@@ -238,14 +238,8 @@ func (v *View) Extend(ctx context.Context, now time.Time, keys ...string) error 
 	group.SetLimit(manifestsAtOnce)
 	for _, key := range keys {
 		group.Go(func() error {
-			version, want := v.oldest(key), b.Rule().At(now)
-			has, _ := b.Lock(ctx, prefix+key, version) // SetLock does not need the right to read it
-			if !has.Until.Before(want.Until) {
-				return nil
-			} else if has.Until.After(now) {
-				want.Mode = has.Mode
-			}
-			if err := b.SetLock(ctx, prefix+key, version, want); !errors.Is(err, fs.ErrNotExist) { // facts are optional
+			err := storage.ExtendLock(ctx, b, prefix+key, v.oldest(key), now)
+			if !errors.Is(err, fs.ErrNotExist) { // facts are optional
 				return err
 			}
 			return nil

@@ -80,6 +80,7 @@ func (r *Repository) copyFrom(ctx context.Context, from, to Named, snap catalog.
 		if _, left := there[o.Key]; left {
 			_, err := r.confirm(ctx, to, snap, o, "")
 			if err == nil {
+				r.lockLeftover(ctx, to, o.Key)
 				continue
 			}
 			// Without a manifest it belongs to nothing: a damaged one makes room.
@@ -240,5 +241,14 @@ func (r *Repository) extendLine(ctx context.Context, s Named, line string) {
 	}
 	if err != nil {
 		r.log.Warn("the lock of a line was not extended", "store", s.Name, "error", err)
+	}
+}
+
+// lockLeftover locks an object of an interrupted copy like a new one. Its lock can be short by now, or was never set.
+func (r *Repository) lockLeftover(ctx context.Context, s Named, key string) {
+	if v := r.view(s.Name); v.Rule().For > 0 {
+		if err := v.Extend(ctx, r.now(), key); err != nil {
+			r.log.Warn("an object of an interrupted copy may lack its lock", "store", s.Name, "key", key, "error", err)
+		}
 	}
 }

@@ -159,7 +159,7 @@ func TestClassify(t *testing.T) {
 				tries = 8 // the adapter repeats only what no decorator can
 			}
 			if op == "put" && test.code == "InvalidStorageClass" {
-				tries = 2 // perhaps only the checksum is unknown
+				tries = 3 // perhaps the refusal was a stray one, or only the checksum is unknown
 			}
 			if op == "delete" && test.code == "AccessDenied" {
 				tries = 2 // perhaps only the versions may not be listed

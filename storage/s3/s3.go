@@ -108,7 +108,7 @@ type Store struct {
 	renewed  *renewedCredentials // unused if the options have keys
 
 	// What this server turned out not to know. See [Store.callAdapted].
-	noConditions, noChecksums atomic.Bool
+	noConditions, noChecksums missingPart
 	versioning                atomic.Pointer[versioning]
 
 	parts sync.Pool // of *[]byte, partSize long: buffers that uploads left behind

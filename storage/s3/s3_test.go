@@ -252,7 +252,7 @@ func TestListsBelowPrefix(t *testing.T) {
 	}))
 	s := storage.Prefix(inner, o.Prefix)
 	storagetest.Put(t, s, "k", []byte("x"))
-	inner.noConditions.Store(true) // then a put lists, too
+	inner.noConditions.note() // then a put lists, too
 	storagetest.Put(t, s, "l", []byte("x"))
 	if now, err := storage.AsSweeper(s).Now(t.Context()); err != nil || now.IsZero() {
 		t.Errorf("the clock: %v, %v", now, err)

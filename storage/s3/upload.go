@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -45,42 +44,6 @@ const (
 	algorithm = "CRC64NVME"
 	anything  = "*" // If-None-Match: only if nothing is there
 )
-
-// protocolParts contains the optional parts of the protocol that a request uses.
-type protocolParts struct{ conditions, checksums bool }
-
-// callAdapted calls f with the parts of wanted that the server is not known to lack. If the server refuses the request
-// in a way that may be about one of them, f is called again without it. A part is left out of all later requests once a
-// request has succeeded without it.
-func (s *Store) callAdapted(wanted protocolParts, f func(protocolParts) error) error {
-	known := protocolParts{wanted.conditions && !s.noConditions.Load(), wanted.checksums && !s.noChecksums.Load()}
-	for m := known; ; {
-		err := f(m)
-		lacks := status(err) == http.StatusNotImplemented || errorCode(err) == "NotImplemented"
-		switch {
-		case err == nil:
-			if known.conditions && !m.conditions {
-				s.noConditions.Store(true)
-			}
-			if known.checksums && !m.checksums {
-				s.noChecksums.Store(true)
-			}
-			return nil
-		case m.conditions && lacks:
-			m.conditions = false
-		case m.checksums && (lacks || isUnclear(err)):
-			m.checksums = false
-		default:
-			return err
-		}
-	}
-}
-
-// isUnclear reports whether a request was refused as invalid for a reason that has no class. Servers that do not know
-// CRC64NVME use many codes for that, and an answer to HEAD has none.
-func isUnclear(err error) bool {
-	return status(err) == http.StatusBadRequest && codes[errorCode(err)] == nil && !passing[errorCode(err)]
-}
 
 // sourceError is an error of the caller's reader or context.
 type sourceError struct{ err error }
@@ -315,7 +278,10 @@ func (s *Store) putParts(ctx context.Context, key string, first []byte, r io.Rea
 	if err := u.send(ctx, first, r); err != nil {
 		return storage.Object{}, err
 	}
-	return u.complete(ctx)
+	if o, err = u.complete(ctx); err != nil {
+		return storage.Object{}, err
+	}
+	return o, s.ensureLock(ctx, key)
 }
 
 func (u *upload) begin(ctx context.Context) error {

@@ -13,10 +13,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go"
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/storage"
@@ -78,7 +80,9 @@ func TestLostAnswers(t *testing.T) {
 					}
 					return response, err
 				}))
-			s.noConditions.Store(!c.conditions)
+			if !c.conditions {
+				s.noConditions.note()
+			}
 			data := storagetest.Bytes(size, 1)
 			o, err := s.Put(t.Context(), "k", bytes.NewReader(data))
 			if err != nil || o.Size != int64(size) || o.Checksum != checksumOf(s.crc.of(data)) {
@@ -437,6 +441,64 @@ func TestChecksumsStay(t *testing.T) {
 	if o := storagetest.Put(t, s, "k", []byte("x")); o.Checksum == "" {
 		t.Error("the next object has no checksum of the server")
 	}
+}
+
+// One refusal changes neither this upload nor later ones: credentials that may not read depend on the checksum.
+func TestStrayRefusal(t *testing.T) {
+	server := storagetest.StartS3(t, storagetest.S3Options{})
+	for _, c := range []struct {
+		step         string
+		size, status int
+	}{
+		{"put", twoSizes[0], 400}, {"put", twoSizes[0], 501}, {"HEAD", twoSizes[0], 400},
+		{"begin", twoSizes[1], 400}, {"complete", twoSizes[1], 501},
+	} {
+		var hasRefused, isUnconditional atomic.Bool
+		s := adjusted(t, options(server, server.Bucket(t)),
+			through(func(next s3.HTTPClient, r *http.Request) (*http.Response, error) {
+				if step(r) == c.step && !hasRefused.Swap(true) {
+					return answerOf(r, c.status, "Stray", ""), nil
+				}
+				if (step(r) == "put" || step(r) == "complete") && r.Header.Get("If-None-Match") == "" {
+					isUnconditional.Store(true)
+				}
+				return next.Do(r)
+			}))
+		for key, size := range []int{c.size, 1} {
+			data := storagetest.Bytes(size, 1)
+			o := storagetest.Put(t, s, fmt.Sprint(key), data)
+			how, err := s.Confirm(t.Context(), o.Key, want(data, o))
+			if err != nil || how != "server checksum "+algorithm || isUnconditional.Load() || !hasRefused.Load() {
+				t.Errorf("%+v, object %d: confirmed by %q, %v; without a condition: %t", c, key, how, err,
+					isUnconditional.Load())
+			}
+		}
+	}
+}
+
+// A server that has refused checksums for a while is offered them again.
+func TestChecksumsReturn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s Store
+		usesChecksums := func(refusal error) (used bool) {
+			if err := s.callAdapted(protocolParts{checksums: true}, func(m protocolParts) error {
+				if used = m.checksums; used {
+					return refusal
+				}
+				return nil
+			}); err != nil {
+				t.Fatal(err)
+			}
+			return used
+		}
+		if usesChecksums(&smithy.GenericAPIError{Code: "NotImplemented"}) || usesChecksums(nil) {
+			t.Error("a server that lacks checksums is offered them in each request")
+		}
+		time.Sleep(askAgainAfter + time.Second)
+		if !usesChecksums(nil) {
+			t.Error("checksums stay off")
+		}
+	})
 }
 
 // The options are in the requests that create an object.

@@ -56,7 +56,7 @@ func (s *Store) isUnversioned() bool {
 		(v.lacking == keepsNoVersions || v.lacking == errNoVersionIDs.Error())
 }
 
-// askAgainAfter is the time after which a running service notices new rights, or that versions were turned on.
+// askAgainAfter is the time after which a running service notices new rights, or that its server has changed.
 const askAgainAfter = 10 * time.Minute
 
 // isDeclined reports whether a server lacks a request, or does not allow it.
@@ -164,9 +164,33 @@ func newestOf(key string, h storage.KeyHistory) storage.Object {
 	return o
 }
 
+// locks reports whether a new object gets a lock.
+func (s *Store) locks(ctx context.Context) bool {
+	return s.o.lock.For > 0 && storage.RequestOf(ctx).Lock
+}
+
+// ensureLock locks the object of a multipart upload, because Ceph 16 drops the lock with which an upload began. A
+// refusal is no error: the backup is still good, and the checks of a store report an object without a lock.
+func (s *Store) ensureLock(ctx context.Context, key string) error {
+	if !s.locks(ctx) {
+		return nil
+	}
+	extend := func() error {
+		return s.write(ctx, func() error { return storage.ExtendLock(ctx, lockable{s}, key, "", time.Now()) })
+	}
+	err := extend()
+	if isDeclined(err) { // a single refusal proves nothing
+		err = extend()
+	}
+	if isDeclined(err) {
+		return nil
+	}
+	return err
+}
+
 // lockHeaders returns the lock of a new object, or zero values.
 func (s *Store) lockHeaders(ctx context.Context) (types.ObjectLockMode, *time.Time) {
-	if s.o.lock.For <= 0 || !storage.RequestOf(ctx).Lock {
+	if !s.locks(ctx) {
 		return "", nil
 	}
 	l := s.o.lock.At(time.Now())
@@ -187,6 +211,7 @@ func (s lockable) Lock(ctx context.Context, key, version string) (storage.Lock, 
 	case err == nil && out.Retention != nil:
 		return storage.Lock{Until: aws.ToTime(out.Retention.RetainUntilDate),
 			Mode: message.SafeLine(strings.ToLower(string(out.Retention.Mode)))}, nil
+	case errorCode(err) == "NoSuchKey":
 	case isDeclined(err) && status(err) != http.StatusForbidden: // servers have many words for "no lock"
 		return storage.Lock{}, nil
 	}
