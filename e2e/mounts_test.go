@@ -187,9 +187,11 @@ ends 14 backup $flags mnt/new; test ! -e mnt/new
 ends 0 backup $flags mnt/new --unencrypted; ends 0 backup $flags mnt/new
 ends 0 keygen --file key; ends 0 backup $flags mnt/sealed --recipient $(grep -om1 'age1[a-z0-9]*' key)
 
-printf 'stores: {near: {file: %s}, far: {file: %s}}\nclusters: {dcs: {stores: [near, far]}}\n' $PWD/near $PWD/mnt/copy \
-	>requorum.yaml
-ends 14 copy dcs --to far; test ! -e mnt/copy
+cat >requorum.yaml <<END
+stores: {near: {file: $PWD/near}, far: {file: $PWD/mnt/copy}}
+clusters: {dcs: {endpoints: ["http://127.0.0.1:2379"], stores: [near, far]}}
+END
+ends 14 copy dcs --to far; test -z "$(find export/copy -name db.zst)"
 ends 0 copy dcs --to far --unencrypted
 test -z "$(find export -name '.probe-*')"`).Exits(t, command.ExitOK)
 }

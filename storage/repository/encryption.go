@@ -74,7 +74,7 @@ func decideEncryption(f encryptionFacts) ([]age.Recipient, error) {
 	return nil, fmt.Errorf("%w: the first backup in a bucket needs a recipient", ErrPlainText)
 }
 
-// decideFor is decideEncryption for some stores. If only their file modes would protect the first backup, it tests them.
+// decideFor is decideEncryption for some stores. It tests their file modes if only these would protect a first backup.
 func decideFor(ctx context.Context, f encryptionFacts, stores []Named) ([]age.Recipient, error) {
 	to, err := decideEncryption(f)
 	if reliesOnModes := err == nil && len(to) == 0 && !f.unencrypted && f.newest == nil; !reliesOnModes {
