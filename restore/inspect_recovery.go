@@ -30,6 +30,9 @@ func (dr *diskReader) recoverCopy(ctx context.Context, s history.Disk, dst *os.F
 	if err := dr.fetchDB(ctx, s, dst, progress); err != nil {
 		return "", "", err
 	}
+	if s.Log.DBForeign {
+		return "", "", refuseForeignDB(s)
+	}
 	streamed := s.Server != nil // only then does it end with a checksum
 	if !streamed && s.Log.DBHash != "" && s.Log.Problem == "" && s.Log.Index <= s.Log.DBIndex {
 		return "", "", nil // nothing is applied, its host has checked it, and the caller checks the copy
@@ -55,6 +58,10 @@ func (dr *diskReader) recoverCopy(ctx context.Context, s history.Disk, dst *os.F
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	data := filepath.Join(dir, "data")
 	recovery, err := dr.stageLog(ctx, s, dst, report.ConsistentIndex, data)
+	// The host cannot judge a file that is open, as it is for a moment each time that etcd fails to start on it.
+	if isUnjudged := !streamed && s.Revision == 0; isUnjudged && report.ConsistentIndex < recovery.Log.Snapshot {
+		return "", "", refuseForeignDB(s)
+	}
 	if err != nil {
 		return "", "", fmt.Errorf("recover %s on a copy: %w", s.Name, err)
 	}
@@ -75,6 +82,12 @@ func (dr *diskReader) recoverCopy(ctx context.Context, s history.Disk, dst *os.F
 	replayed = fmt.Sprintf("entries applied from its raft log: %d", recovery.Replayed)
 	dr.Progress.Done("replay", replayed)
 	return replayed, recovery.Doubt(), nil
+}
+
+// refuseForeignDB returns the damage of a disk whose database does not belong to its raft log.
+func refuseForeignDB(s history.Disk) error {
+	damage := &dbfile.CheckError{Stage: dbfile.StageLog, Err: dbfile.ErrForeign}
+	return fmt.Errorf("the database of %s cannot be used: %w", s.Name, damage)
 }
 
 // makeReplayDir makes an empty directory beside a file in the spool.
@@ -216,7 +229,8 @@ func (dr *diskReader) canSalvage(s history.Disk, err error) bool {
 }
 
 // salvage replaces the copy of a damaged database in dst with one that is built from the member's raft log.
-func (dr *diskReader) salvage(ctx context.Context, src *databaseSource, s history.Disk, dst *os.File) (
+// damage is the error of [diskReader.recoverCopy].
+func (dr *diskReader) salvage(ctx context.Context, src *databaseSource, s history.Disk, dst *os.File, damage error) (
 	result history.Salvaged, err error) {
 	dr.Progress.Start("replay", 0)
 	dir, err := makeReplayDir(dst)
@@ -238,7 +252,7 @@ func (dr *diskReader) salvage(ctx context.Context, src *databaseSource, s histor
 	defer backups.Close()
 	remains := history.DamagedMember{
 		Damaged: dst, ClusterID: s.Log.ClusterID, Backups: backups, AcceptUnproven: src.isNamed,
-		IsMissing: s.Log.DBMissing,
+		IsMissing: s.Log.DBMissing, IsForeign: errors.Is(damage, dbfile.ErrForeign),
 		Log: dbfile.LongLog{File: log, Writer: writerOf(ctx, m, s), Replay: dr.Replay,
 			PartSize: history.SalvagePartSize},
 	}

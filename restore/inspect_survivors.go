@@ -134,7 +134,7 @@ func (dr *diskReader) recoveredSource(s history.Disk, all []history.Disk, kind s
 		replayed, doubt, err := dr.recoverCopy(ctx, s, dst, progress)
 		var further []message.Choice
 		if dr.canSalvage(s, err) {
-			if result, failure := dr.salvage(ctx, src, s, dst); failure != nil {
+			if result, failure := dr.salvage(ctx, src, s, dst, err); failure != nil {
 				further, err = dr.explainUnsalvaged(s, err, failure)
 			} else {
 				doubt, err = result.Doubt, nil

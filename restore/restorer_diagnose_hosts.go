@@ -222,7 +222,7 @@ func (fl *fleet) addDamage(ctx context.Context, disks []history.Disk) {
 	states, _, _ := inspectMembers(ctx, unchecked, InspectRequest{Log: true, Hash: true}) // no answer is unknown
 	for i, d := range disks {
 		if checked := states[d.Name].Log; checked != nil {
-			disks[i].Log.DBDamage = checked.DBDamage
+			disks[i].Log.DBDamage, disks[i].Log.DBForeign = checked.DBDamage, checked.DBForeign
 		}
 	}
 }

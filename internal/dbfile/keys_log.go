@@ -31,7 +31,7 @@ func ReadLogKeys(ctx context.Context, dir string, selected Select) (
 	for _, key := range slices.Sorted(maps.Keys(written)) {
 		keys = append(keys, written[key])
 	}
-	return keys, r.founded > 0 && r.floor == 0 && r.Damage == "", nil
+	return keys, r.IsComplete && r.Damage == "", nil
 }
 
 // writtenKeys has the last write to each key.

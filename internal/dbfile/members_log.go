@@ -31,7 +31,7 @@ func ReadLogMembers(ctx context.Context, dir string) ([]ListedMember, error) {
 	if _, err := readLog(ctx, dir, r); err != nil {
 		return nil, err
 	}
-	if r.founded == 0 || r.floor > r.founded {
+	if r.Founded == 0 || r.floor > r.Founded {
 		return nil, errors.New("the raft log in " + dir + " does not reach back to the first members")
 	}
 	r.floor = 0 // a restored log begins with its members, too

@@ -52,6 +52,12 @@ type Log struct {
 	// Since is the term in which the log got its first entry from a leader, or 0. A member that was started empty has
 	// copied older entries, and so cannot tell what it had acknowledged before this term.
 	Since uint64 `json:"since,omitempty"`
+	// Snapshot is the index of the last raft snapshot, or 0. etcd writes its database before each of its own.
+	Snapshot uint64 `json:"snapshot,omitempty"`
+	// Founded is the end of the entries about members with which the log of a new cluster begins, or 0 if they are gone.
+	Founded uint64 `json:"founded,omitempty"`
+	// IsComplete means that the log has every entry since the cluster began with an empty database.
+	IsComplete bool `json:"is_complete,omitempty"`
 	// ClusterVersion is the last one that an entry sets, as in [Position]; or "".
 	ClusterVersion string `json:"cluster_version,omitempty"`
 	// Damage is the place and the reason if the log could not be read to its end. An incomplete last record is not
@@ -80,14 +86,13 @@ func SumEntry(ctx context.Context, dir string, index uint64) (sum *uint32, err e
 // logReader reads the files of a write-ahead log.
 type logReader struct {
 	Log
-	visit   func(*raftpb.Entry) // gets every entry, also one that is replaced later; may be nil
-	floor   uint64              // up to this index, a snapshot has data that the entries lack
-	founded uint64              // the end of the entries about members with which a complete log begins
-	terms   []position          // the first entry of each term, without those that were replaced later
-	open    []change            // the changes after Commit
-	isLed   bool                // a leader has sent an entry or a snapshot
-	crc     uint32              // checksum at the end of the last file, with which the next file begins
-	end     int64               // offset after the last whole record of that file
+	visit func(*raftpb.Entry) // gets every entry, also one that is replaced later; may be nil
+	floor uint64              // up to this index, a snapshot has data that the entries lack
+	terms []position          // the first entry of each term, without those that were replaced later
+	open  []change            // the changes after Commit
+	isLed bool                // a leader has sent an entry or a snapshot
+	crc   uint32              // checksum at the end of the last file, with which the next file begins
+	end   int64               // offset after the last whole record of that file
 }
 
 // A change is an entry that changes keys, users or roles.
@@ -132,6 +137,7 @@ func readLog(ctx context.Context, dir string, r *logReader) (Log, error) {
 	if len(r.open) > 0 {
 		r.OpenTerm = r.open[0].term
 	}
+	r.IsComplete = r.Founded > 0 && r.floor == 0
 	return r.Log, nil
 }
 
@@ -320,10 +326,11 @@ func (r *logReader) addRecord(rec *walpb.Record) error {
 		if err := proto.Unmarshal(rec.Data, &s); err != nil {
 			return err
 		}
+		r.Snapshot = max(r.Snapshot, s.GetIndex())
 		if at := (position{index: s.GetIndex(), term: s.GetTerm()}); r.isReplacedBy(at) {
 			r.Term, r.Index, r.floor, r.Change = at.term, at.index, at.index, 0
 			r.terms, r.open, r.isLed = []position{at}, nil, true
-		} else if at.index == r.founded { // etcdutl has restored a database
+		} else if at.index == r.Founded { // etcdutl has restored a database
 			r.floor = max(r.floor, at.index)
 		}
 	case wal.EntryType:
@@ -386,8 +393,8 @@ func (r *logReader) addEntry(e *raftpb.Entry) {
 	if e.GetType() == raftpb.EntryNormal && r.Change != r.Index {
 		r.ClusterVersion = cmp.Or(clusterVersionIn(e.Data), r.ClusterVersion)
 	}
-	if e.GetType() == raftpb.EntryConfChange && r.Index == r.founded+1 {
-		r.founded++
+	if e.GetType() == raftpb.EntryConfChange && r.Index == r.Founded+1 {
+		r.Founded++
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 type Agreement struct {
 	Same, Different int64
 	Later           int64 // rows after the last revision of the sound database
+	Bumps           int64 // those of Different and Later that have no key, and with which a restore raises the revision
 
 	NewestSame  int64 // the highest revision of the same rows
 	First, Last int64 // the revisions of the first and the last row of the sound database; 0 without rows
@@ -55,14 +56,24 @@ func CompareRemains(ctx context.Context, damaged io.ReaderAt, path string) (a Ag
 				a.Same++
 				a.NewestSame = max(a.NewestSame, r.revision)
 			case !exists && r.revision <= marks.compactRevision():
-			case r.revision > a.Last:
-				a.Later++
 			default:
-				a.Different++
+				a.addUnshared(r)
 			}
 		})
 	})
 	return a, err
+}
+
+// addUnshared counts a row that the sound database lacks.
+func (a *Agreement) addUnshared(r remnant) {
+	if r.revision > a.Last {
+		a.Later++
+	} else {
+		a.Different++
+	}
+	if r.size == 0 {
+		a.Bumps++
+	}
 }
 
 // A remnant is a row as far as it is in the first page of its leaf. The other pages may have been used again.

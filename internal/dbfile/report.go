@@ -70,6 +70,7 @@ const (
 	StageStructure = "structure" // pages, their order and their references
 	StageRows      = "rows"      // a bucket has a row that etcd never writes
 	StageRevision  = "revision"  // the revisions in the file contradict each other
+	StageLog       = "log"       // the file does not belong to the raft log beside it; see [IsForeign]
 	StageCrash     = "crash"     // the file crashed the child process during the stage CheckError.During
 )
 

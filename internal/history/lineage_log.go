@@ -36,6 +36,8 @@ type RaftLog struct {
 	DBDamage    string `json:"db_damage,omitempty"`
 	// DBMissing means that only the log is left. DBDamage is set, too.
 	DBMissing bool `json:"db_missing,omitempty"`
+	// DBForeign means that the database does not belong to the log, so its position is left out. DBDamage is set, too.
+	DBForeign bool `json:"db_foreign,omitempty"`
 	// V2Keys is the number of keys of etcd's API v2, which the database lacks.
 	V2Keys int `json:"v2_keys,omitempty"`
 }

@@ -18,7 +18,8 @@ import (
 // the log after it.
 //
 // Ids, terms and indexes do not show that a backup and a log belong together, because a cluster that is created again
-// with the same flags repeats them. The proof is that the readable rows of the damaged file appear again.
+// with the same flags repeats them. The proof is that the readable rows of the damaged file appear again. A file
+// from elsewhere proves nothing about the log. Then the log itself must have written the backup.
 
 // SalvagePartSize is the [dbfile.LongLog.PartSize] that balances memory and the number of starts of a server.
 const SalvagePartSize = 16 << 20
@@ -30,7 +31,7 @@ const (
 
 var (
 	// ErrSalvageUnproven means that nothing contradicts a result, and too little confirms it.
-	ErrSalvageUnproven = errors.New("too few rows of the damaged file are readable to confirm the result")
+	ErrSalvageUnproven = errors.New("too few rows of the damaged file confirm the result")
 	errContradicted    = errors.New("the damaged file has another history")
 )
 
@@ -45,6 +46,8 @@ type DamagedMember struct {
 	// IsMissing means that the member has no database file, so that Damaged is empty. Then a log that reaches back to
 	// the first write needs no proof, because the member's own etcd would start from it alone.
 	IsMissing bool
+	// IsForeign means that Damaged does not belong to the log. See [dbfile.IsForeign].
+	IsForeign bool
 }
 
 // A Salvaged describes a database that was built again.
@@ -106,7 +109,7 @@ func (m DamagedMember) fromNothing(ctx context.Context, path string) (Salvaged, 
 	if err := errors.Join(os.WriteFile(path, nil, 0o600), dbfile.NewBlank(path)); err != nil {
 		return Salvaged{}, err
 	}
-	return m.applyLog(ctx, path, 0, "")
+	return m.applyLog(ctx, path, 0, "", true)
 }
 
 func (m DamagedMember) fromBackup(ctx context.Context, path string, backup Point) (Salvaged, error) {
@@ -118,17 +121,29 @@ func (m DamagedMember) fromBackup(ctx context.Context, path string, backup Point
 	if err := errors.Join(err, file.Close()); err != nil {
 		return Salvaged{}, err
 	}
-	return m.applyLog(ctx, path, db.Whole.ConsistentIndex, backup.ID)
+
+	// Each restore makes a cluster id that no other cluster repeats.
+	at := db.Whole.ConsistentIndex
+	isOfLog := slices.ContainsFunc(m.Backups.Lines, func(l catalog.Line) bool {
+		return l.Line == backup.Line && l.Run != "" && l.ClusterID == m.ClusterID
+	})
+	if m.IsForeign && !isOfLog {
+		if isOfLog, err = m.Log.HasWritten(path, at); err != nil {
+			return Salvaged{}, err
+		}
+	}
+	return m.applyLog(ctx, path, at, backup.ID, isOfLog)
 }
 
 // applyLog continues the database at path from a raft index, and proves the result. backupID is "" for a
-// blank database.
-func (m DamagedMember) applyLog(ctx context.Context, path string, at uint64, backupID string) (Salvaged, error) {
+// blank database. isOfLog means that the database is known to belong to the log, which only a foreign file needs.
+func (m DamagedMember) applyLog(ctx context.Context, path string, at uint64, backupID string, isOfLog bool) (Salvaged,
+	error) {
 	before, err := dbfile.CompareRemains(ctx, m.Damaged, path)
 	if err != nil {
 		return Salvaged{}, err
 	}
-	if before.Different > 0 {
+	if before.Different > 0 && !m.IsForeign {
 		return Salvaged{}, errContradicted
 	}
 	recovery, err := m.Log.Apply(ctx, path, at)
@@ -140,10 +155,14 @@ func (m DamagedMember) applyLog(ctx context.Context, path string, at uint64, bac
 		return Salvaged{}, err
 	}
 	result := Salvaged{Note: m.describeOrigin(backupID, recovery.Log), Doubt: recovery.Doubt()}
-	if m.IsMissing && backupID == "" {
-		return result, nil
+	switch {
+	case m.IsMissing && backupID == "":
+	case !m.IsForeign:
+		err = judge(before, after)
+	case !isOfLog, after.Different+after.Later > after.Bumps: // the file may be the only copy of the data that is meant
+		err = ErrSalvageUnproven
 	}
-	if err = judge(before, after); errors.Is(err, ErrSalvageUnproven) && m.AcceptUnproven {
+	if errors.Is(err, ErrSalvageUnproven) && m.AcceptUnproven {
 		result.Note += ", but " + err.Error()
 		result.Doubt, err = JoinNotes(result.Doubt, "the rebuilt database is not proven"), nil
 	}
@@ -155,6 +174,8 @@ func (m DamagedMember) describeOrigin(backupID string, log dbfile.Log) string {
 	found, origin := "damaged", "its complete raft log"
 	if m.IsMissing {
 		found = "missing"
+	} else if m.IsForeign {
+		found = "a copy from elsewhere"
 	}
 	switch {
 	case backupID != "":

@@ -96,6 +96,10 @@ func (p *memberDirs) gatherDisk(ctx context.Context, unit, wal string, req resto
 		f.entrySum, f.logErr = dbfile.SumEntry(ctx, wal, req.Entry)
 	}
 
+	if judgeDB(db) == dbReadable && f.logErr == nil {
+		f.db.isForeign, _ = dbfile.IsForeign(ctx, p.dbPath(unit), wal, f.log) // the check before a replay names damage
+	}
+
 	// An etcd that was started empty answers no client until it has a quorum. Its log is like that of a restored member,
 	// so only the database tells them apart. Without a change in the log, etcd leaves the pages of the keys alone.
 	isIdle := f.logErr == nil && f.log.Damage == "" && f.log.Change == 0

@@ -3,6 +3,7 @@
 package local
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -35,6 +36,7 @@ type dbFacts struct {
 	readErr  error
 
 	isBlankInUse bool // etcd has the file open, and no key was ever written to it
+	isForeign    bool // see [dbfile.IsForeign]
 
 	scan dbScan // zero unless every page was checked
 }
@@ -59,6 +61,7 @@ const (
 	dbUnopened   dbVerdict = "unopened"
 	dbDamaged    dbVerdict = "damaged"    // a scan has proven it
 	dbUnreadable dbVerdict = "unreadable" // for a reason that is not known to be damage
+	dbForeign    dbVerdict = "foreign"    // it does not belong to the raft log
 	dbInUse      dbVerdict = "in_use"     // etcd has it open, so only its size is known
 	dbReadable   dbVerdict = "readable"
 )
@@ -89,6 +92,8 @@ func judgeDB(db dbFacts) dbVerdict {
 		return dbDamaged
 	case db.readErr != nil:
 		return dbUnreadable
+	case db.isForeign:
+		return dbForeign
 	case db.position == nil:
 		return dbInUse
 	}
@@ -144,6 +149,8 @@ func describeDisk(f diskFacts, v diskVerdict) *restore.RaftLog {
 		l.DBDamage, l.Problem = f.db.openErr.Error(), f.db.openErr.Error()
 	case dbDamaged:
 		l.DBDamage = f.db.scan.damage.Error()
+	case dbForeign:
+		l.DBForeign, l.DBDamage = true, dbfile.ErrForeign.Error()
 	case dbUnreadable:
 		l.Problem = errors.Join(f.db.readErr, f.logErr).Error()
 	}
@@ -153,10 +160,13 @@ func describeDisk(f diskFacts, v diskVerdict) *restore.RaftLog {
 // measureDisk returns the reply of a host without the descriptions of what is wrong.
 func measureDisk(f diskFacts, v diskVerdict) *restore.RaftLog {
 	l := &restore.RaftLog{Written: f.written, DBBytes: f.db.bytes, V2Keys: f.v2Keys}
-	l.DBHash, l.DBCompacted = f.db.scan.hash, f.db.scan.compacted
 
 	applied := f.db.position
-	if applied != nil && f.db.readErr == nil {
+	switch {
+	case v.db == dbForeign: // it shows nothing about the member
+		l.Version = cmp.Or(agreedVersion(f.log.ClusterVersion), agreedVersion(applied.ClusterVersion))
+	case applied != nil && f.db.readErr == nil:
+		l.DBHash, l.DBCompacted = f.db.scan.hash, f.db.scan.compacted
 		l.DBIndex, l.DBRevision = applied.Index, applied.Revision
 		l.DBAuth, l.DBAccess = applied.AuthHash, applied.AccessHash
 		l.Version = agreedVersion(applied.ClusterVersion)
