@@ -144,7 +144,7 @@ func (dr *diskReader) describeGap(disks []history.Disk) string {
 // does not answer, s may lack the change.
 func (dr *diskReader) lacksWritesOf(ctx context.Context, s, other history.Disk) bool {
 	switch last := other.Log; {
-	case other.Revision > s.MaxRevision(), last.Change > s.Log.Index:
+	case s.IsBehind(other.Revision), last.Change > s.Log.Index:
 		return true
 	case last.Change == 0, last.Change == s.Log.Change && last.ChangeSum == s.Log.ChangeSum:
 		return false

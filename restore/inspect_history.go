@@ -177,8 +177,8 @@ func (h *storedHistory) lineOf(s history.Disk) (line string) {
 		reached[b.Line] = max(reached[b.Line], b.Revision)
 	}
 	for _, l := range h.Lines {
-		hasEnd := line != "" && reached[line] <= s.MaxRevision()
-		stoppedBefore := s.Log.Written.Unix() <= l.Time.Unix() && s.MaxRevision() < h.endOf(l.Line)
+		hasEnd := line != "" && !s.IsBehind(reached[line])
+		stoppedBefore := s.Log.Written.Unix() <= l.Time.Unix() && s.IsBehind(h.endOf(l.Line))
 		isBefore := l.Unconfirmed() && hasEnd && (reached[l.Line] < reached[line] || stoppedBefore)
 		if l.Source != catalog.LineImport && l.ClusterID == s.Log.ClusterID && !isBefore {
 			line = l.Line
@@ -233,7 +233,7 @@ func (h *storedHistory) replacedLast(disks []history.Disk, src *history.Source, 
 	var others, replaced []history.Disk
 	for _, d := range disks {
 		id := d.Log.ClusterID
-		if id != src.ClusterID && slices.Contains(h.ancestry(src.Line), id) && d.MaxRevision() < revision {
+		if id != src.ClusterID && slices.Contains(h.ancestry(src.Line), id) && d.IsBehind(revision) {
 			replaced = append(replaced, d)
 		} else {
 			others = append(others, d)

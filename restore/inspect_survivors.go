@@ -59,7 +59,7 @@ func (dr *diskReader) chooseSurvivor(ctx context.Context, stored *storedHistory,
 	served := o.servedRevision()
 	mayBeAhead := func(s history.Disk) bool { // perhaps only in its raft log
 		return s.Revision > served || s.Name == name &&
-			(s.Log.DBIndex < s.Log.Change && s.MaxRevision() > served ||
+			(s.Log.DBIndex < s.Log.Change && !s.IsBehind(served+1) ||
 				dr.fleet.compareHistory(ctx, stored.loaded, o).WentBack())
 	}
 	if len(o.healthy) > 0 && (served == 0 || !slices.ContainsFunc(dr.stopped(ctx, o), mayBeAhead)) &&

@@ -105,7 +105,7 @@ func (x *execution) hasSource(ctx context.Context) bool {
 		continues := now.ChangeSum == seen.ChangeSum || now.Term > seen.Term || src.Kind == history.KindCluster
 		isReadAlike := (now.Problem == "") == (seen.Problem == "")
 		return s.Name == src.ID && isReadAlike && now.ClusterID == seen.ClusterID && continues &&
-			now.Compare(seen) >= 0 && s.MaxRevision() >= src.Revision
+			now.Compare(seen) >= 0 && !s.IsBehind(src.Revision)
 	})
 }
 

@@ -13,7 +13,7 @@ func findTwoWriters(f Facts, _ Request) []Objection {
 	found := Objection{What: question.What, Risk: question.Risk}
 	for i, d := range f.Disks {
 		c := f.ofDisk(d)
-		mayBeCurrent := d.MaxRevision() >= f.Stores.OwnRevision
+		mayBeCurrent := !d.IsBehind(f.Stores.OwnRevision)
 		hasBetterPeer := slices.ContainsFunc(f.Disks[:i], d.IsPeer)
 		if f.DisksCompete && !c.isUnfit && mayBeCurrent && !hasBetterPeer {
 			found.answers = append(found.answers, c.choice())

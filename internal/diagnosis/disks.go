@@ -190,7 +190,7 @@ func (c *cluster) judgeLog(m Member) standing {
 // lacksWritesOf reports whether the best log lacks a write of a disk that may have been acknowledged.
 func (c *cluster) lacksWritesOf(d Disk) bool {
 	best := c.best.Disk
-	if d.Revision > best.MaxRevision() || !best.hasEntry(d.Log.Settled, d.Log.SettledSum) {
+	if best.IsBehind(d.Revision) || !best.hasEntry(d.Log.Settled, d.Log.SettledSum) {
 		return true
 	}
 	return !best.hasEntry(d.Log.Change, d.Log.ChangeSum) && !c.isOverruled(d)
@@ -230,7 +230,7 @@ func (c *cluster) isBehindStores() bool {
 		return true
 	}
 	if d := c.bestDatabase(); d != nil {
-		return d.MaxRevision() < d.Stored
+		return d.IsBehind(d.Stored)
 	}
 	return latest != nil && latest.ClusterID == c.history && c.best.Disk.Log.Index < latest.RaftIndex
 }

@@ -128,7 +128,7 @@ func (c *cluster) findSignsOfLaterState() (signs []string) {
 	}
 	queued := c.Stores.Queued[c.history]
 	switch d := c.bestDatabase(); {
-	case d != nil && d.MaxRevision() < queued:
+	case d != nil && d.IsBehind(queued):
 		signs = append(signs, fmt.Sprintf("the queue on this machine has revision %d, and the disks end before it", queued))
 	case d == nil && queued > 0:
 		signs = append(signs, "the queue on this machine could not be compared with the disks")

@@ -93,6 +93,11 @@ func (d Disk) SharesHistory(o Disk) bool {
 	return d.relate(o).Kind != OtherCluster
 }
 
+// IsBehind reports whether the disk, with all of its raft log, cannot reach a revision.
+func (d Disk) IsBehind(revision int64) bool {
+	return RelateByNumbers(d.asCopy(), CopyAt("", revision)).Kind == Behind
+}
+
 // relate compares two disks by their cluster ids and revisions. [RaftLog.Compare] orders their logs.
 func (d Disk) relate(o Disk) Relation { return RelateByNumbers(d.asCopy(), o.asCopy()) }
 
@@ -135,10 +140,10 @@ func (d Disk) MayExceed(b Backup) bool {
 	l := d.Log
 	last := max(l.Index, l.DBIndex) // a damaged log can end before its database
 	isApplied := l.ClusterID == b.ClusterID && l.Term <= b.RaftTerm && last < b.RaftIndex && d.Revision <= b.Revision
-	if isApplied || d.MaxRevision() < b.Reach() {
+	if isApplied || d.IsBehind(b.Reach()) {
 		return false
 	}
-	return d.MaxRevision() > b.Revision || l.DBAuth != b.AuthHash
+	return !d.IsBehind(b.Revision+1) || l.DBAuth != b.AuthHash
 }
 
 // CoversLogOf reports whether the raft log goes at least as far as that of another disk, or has its last change.

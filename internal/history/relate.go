@@ -17,6 +17,8 @@ type Copy struct {
 	RaftTerm                 uint64 // 0 if it is unknown, or must not be compared
 
 	manifest *catalog.Manifest // of a backup, if it was read
+	stored   *Source           // of a backup, if its captured changes can be read
+	contents *Contents         // of an open database
 	resolve  Resolver          // nil compares host names by their text
 	// compare compares the contents with an earlier copy. It is nil if they cannot be read.
 	compare func(ctx context.Context, earlier Copy) Evidence
@@ -60,7 +62,7 @@ type RelationKind string
 
 // The kinds. Same and Continues mean that no evidence contradicts them.
 const (
-	Unknown      RelationKind = ""              // the order of their revisions is not known
+	Unknown      RelationKind = ""              // their revisions or their contents do not decide
 	Same         RelationKind = "same"          // it is at the revision of the other one
 	Continues    RelationKind = "continues"     // it has the other one, and may have later writes
 	Behind       RelationKind = "behind"        // it lacks something that the other one has
@@ -71,11 +73,15 @@ const (
 // Evidence is the fact that has decided a [Relation].
 type Evidence string
 
-// The evidence. That in lower case needs a running cluster.
+// The evidence. That in lower case needs a running cluster or an open database.
 const (
 	NoDifference   Evidence = ""
 	Returned       Evidence = "returned" // it had gone back, and is proven to have everything again
 	restoredByHand Evidence = "restored by hand"
+	changedUsers   Evidence = "changed users" // they differ from those of a backup, and seem to be later
+
+	unprovenData   Evidence = "unproven data"
+	unreadableData Evidence = "unreadable data"
 
 	OtherIdentity   Evidence = "other identity"
 	independentLine Evidence = "independent line" // its line was accepted, or began on other machines
@@ -103,7 +109,7 @@ type Relation struct {
 func (r Relation) WentBack() bool { return r.Kind == Behind || r.Kind == Forked }
 
 // Relate returns how a relates to b. It compares the contents only if identities and numbers show no difference,
-// because that costs requests. What cannot be read is no difference.
+// because that costs requests. What cannot be read proves no difference.
 func Relate(ctx context.Context, a, b Copy) Relation {
 	r := RelateByNumbers(a, b)
 	if r.Evidence != NoDifference || a.compare == nil {
@@ -111,7 +117,9 @@ func Relate(ctx context.Context, a, b Copy) Relation {
 	}
 
 	switch r.Evidence = a.compare(ctx, b); r.Evidence {
-	case NoDifference, Returned, restoredByHand:
+	case NoDifference, Returned, restoredByHand, changedUsers:
+	case unprovenData, unreadableData:
+		r.Kind = Unknown
 	case OtherData, hadLowerRevision, rebuiltEmpty:
 		r.Kind = Forked
 	default:

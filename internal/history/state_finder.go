@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -168,7 +169,7 @@ func (f *Finder) liveFrom(ctx context.Context, revision int64) (*Source, error) 
 	}
 	if f.liveErr == nil && f.live.Last >= revision {
 		if _, f.liveErr = f.Open(ctx, f.live); f.liveErr == nil {
-			f.liveErr = f.refuseContradiction(f.live)
+			f.liveErr = f.refuseContradiction(ctx, f.live)
 		}
 	}
 	return f.live, f.liveErr
@@ -176,21 +177,22 @@ func (f *Finder) liveFrom(ctx context.Context, revision int64) (*Source, error) 
 
 // refuseContradiction returns errOtherHistory if the contents of the open live source contradict the newest backup. If
 // they cannot be compared, it relies on what the last backup of this cluster has found.
-func (f *Finder) refuseContradiction(live *Source) error {
+func (f *Finder) refuseContradiction(ctx context.Context, live *Source) error {
 	if live.Follows == nil {
 		return nil
 	}
-	switch live.Report().CompareHistory(*live.Follows) {
-	case dbfile.Contradicts:
+	backup := CopyOfBackup(*live.Follows, live.Follows.Revision)
+	switch Relate(ctx, CopyOfContents(live.contentsAt(live.Last)), backup).Fork() {
+	case ProvenFork:
 		return fmt.Errorf("%s has %w: it differs from backup %s at revision %d", live, errOtherHistory,
 			live.Follows.ID, live.Follows.Revision)
-	case dbfile.Unknown:
+	case PossibleFork:
 		for _, l := range f.Lines {
 			if l.Unconfirmed() && l.Parent == live.Line && l.Time.After(live.Follows.Time) {
 				return fmt.Errorf("%s has %w: that of the unconfirmed line %s", live, errOtherHistory, l.Line)
 			}
 		}
-	case dbfile.Continues:
+	case NoFork:
 	}
 	return nil
 }
@@ -238,36 +240,22 @@ func (f *Finder) liveAfter(ctx context.Context, stored *Source) (*Source, error)
 	if err != nil || stored.ID == "" || live.Line != stored.Line || live.Last <= stored.Last {
 		return live, err
 	}
-	if stored.IsContradicted(ctx, live.opened.File, live.Report()) {
-		return nil, fmt.Errorf("%s has %w: it differs from the captured revision %d", live, errOtherHistory, stored.Last)
-	}
-	if stored.Chain != nil && live.compacted < stored.Last {
-		return live, nil
-	}
-	if live.Report().CompareHistory(*stored.Manifest) == dbfile.Continues {
-		return live, nil
-	}
-	file, err := f.Open(ctx, stored)
-	if err != nil {
-		return nil, err
-	}
-	later := dbfile.State{File: live.opened.File, Revision: max(live.compacted, stored.Last)}
-	var own dbfile.Version // of the live source; the backup's version of the same key must follow
-	for v, err := range dbfile.ReadUnshared(ctx, later, dbfile.State{File: file, Revision: stored.Last},
-		dbfile.HistoryOptions{}) {
-		if err != nil {
+
+	// Captured changes that could be compared, and agree, save the download of the backup.
+	later := CopyOfContents(live.contentsAt(max(live.compacted, stored.Last)))
+	r, hasComparedChanges := Relate(ctx, later, CopyOfStored(stored, stored.Last)), live.compacted < stored.Last
+	if r.Fork() == PossibleFork && (stored.Chain == nil || !hasComparedChanges) {
+		if _, err := f.Open(ctx, stored); err != nil {
 			return nil, err
 		}
-		if own.Key != "" && (v.Key != own.Key || v.CreateRevision != own.CreateRevision || own.ModRevision <= stored.Last) {
-			break
-		}
-		if own = (dbfile.Version{}); !v.InOther && v.CreateRevision <= stored.Last {
-			own = v
-		}
+		r = Relate(ctx, later, CopyOfContents(stored.contentsAt(stored.Last)))
 	}
-	if own.Key != "" {
-		return nil, fmt.Errorf("%s has %w: its key %s of revision %d is not in backup %s", live, errOtherHistory,
-			ShowKey(own.Key), own.CreateRevision, stored.ID)
+
+	switch {
+	case r.Kind == Forked:
+		return nil, fmt.Errorf("%s has %w: it differs from %s at revision %d", live, errOtherHistory, stored, stored.Last)
+	case r.Evidence == unreadableData:
+		return nil, cmp.Or(context.Cause(ctx), fmt.Errorf("%s cannot be compared with %s", live, stored))
 	}
 	return live, nil
 }
