@@ -129,19 +129,30 @@ func (c comparison) compareDisk(ctx context.Context, s history.Disk, all []histo
 	if known, err = c.open(ctx, c.disks.survivorSource(c.history, s, all)); err != nil {
 		return known, fork, err
 	}
-	compare := func(revision int64) (history.Fork, error) {
-		if revision > whole.Revision || revision < known.report.CompactRevision {
-			return history.PossibleFork, nil
+	source := c.copyOfSource(whole)
+	compare := func(revision int64) history.Fork {
+		r := history.Relate(ctx, source, known.copyAt(revision))
+		if r.Kind == history.Behind { // the source has no state to compare it with
+			return history.PossibleFork
 		}
-		return history.FindFork(ctx, dbfile.State{File: known.File, Revision: revision}, c.own, whole.CompactRevision,
-			c.keeps(c.answers))
+		return r.Fork()
 	}
-	fork, err = compare(known.Revision)
+	fork = compare(known.Revision)
 	if fork == history.ProvenFork && !isSuspect && s.Revision < known.Revision && len(c.Members) > 1 {
-		fork, err = compare(s.Revision)
-		fork = max(fork, history.PossibleFork)
+		fork = max(compare(s.Revision), history.PossibleFork)
 	}
-	return known, fork, err
+	return known, fork, nil
+}
+
+// copyOfSource returns all that the source has, which whole describes.
+func (c comparison) copyOfSource(whole dbfile.Report) history.Copy {
+	return history.CopyOfContents(history.Contents{State: c.own, Whole: whole, Member: c.src.ID, Term: c.src.Term,
+		IsKept: c.keeps(c.answers)})
+}
+
+// copyAt returns the state at a revision of an opened database.
+func (k knownState) copyAt(revision int64) history.Copy {
+	return history.CopyOfContents(history.Contents{State: dbfile.State{File: k.File, Revision: revision}, Whole: k.report})
 }
 
 // compareWithLatest compares a survivor or a file with the latest backup, and returns its id. If their hashes
@@ -156,23 +167,17 @@ func (c comparison) compareWithLatest(ctx context.Context, whole dbfile.Report) 
 		m.ClusterID != c.src.from.ClusterID { // a restore may have gone back on purpose
 		return history.NoFork, ""
 	}
-	switch byHash := whole.CompareHistory(*m); {
-	case byHash == dbfile.Contradicts, whole.MissedAuthEnable(*m), latest.from.IsContradicted(ctx, c.own.File, whole),
-		c.src.Term > 0 && c.src.Term < m.RaftTerm && whole.HasEarlierAccess(*m): // it has missed a leader
-		fork = history.ProvenFork
-	case latest.Revision > whole.Revision: // the captured changes go further
-	case (byHash == dbfile.Unknown || m.AuthHash != whole.AuthHash) && m.Data.Bytes <= etcd.SmallDatabase:
-		if stored, err := c.open(ctx, latest); err == nil {
-			if fork, err = history.FindFork(ctx, stored.State, c.own, whole.CompactRevision, c.keeps(c.answers)); err != nil {
-				fork = history.PossibleFork
-			}
+
+	source := c.copyOfSource(whole)
+	r := history.Relate(ctx, source, history.CopyOfStored(latest.from, whole.Revision))
+	if r.NeedsDatabase() && m.Data.Bytes <= etcd.SmallDatabase {
+		stored, err := c.open(ctx, latest)
+		if err != nil {
+			return history.NoFork, m.ID
 		}
-	case whole.LacksUsers(*m, c.src.ID):
-		fork = history.ProvenFork
-	case m.AuthRevision > max(1, whole.AuthRevision), byHash == dbfile.Unknown:
-		fork = history.PossibleFork
+		r = history.Relate(ctx, source, stored.copyAt(stored.Revision))
 	}
-	return fork, m.ID
+	return r.Fork(), m.ID
 }
 
 // isSplitOff reports whether the disk of a member lists only itself while the cluster has more members, as after

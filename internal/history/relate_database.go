@@ -72,7 +72,7 @@ func (c Contents) compareBackup(ctx context.Context, backup Copy) Evidence {
 
 	switch {
 	case byHash == dbfile.Contradicts, c.Whole.MissedAuthEnable(m), hasMissedLeader,
-		stored != nil && stored.IsContradicted(ctx, c.File, c.Whole):
+		stored != nil && stored.isContradicted(ctx, c.File, c.Whole):
 		return OtherData
 	case stored != nil && stored.Last > c.Revision: // the captured changes go further, whatever else it lacks
 		return NoDifference

@@ -290,9 +290,9 @@ func (s *Source) explainDamage(err error) error {
 	return err
 }
 
-// IsContradicted reports whether a checked database has other rows than the captured changes of the source, in the last
+// isContradicted reports whether a checked database has other rows than the captured changes of the source, in the last
 // revision that both have. What cannot be compared is no difference.
-func (s *Source) IsContradicted(ctx context.Context, file *os.File, whole dbfile.Report) bool {
+func (s *Source) isContradicted(ctx context.Context, file *os.File, whole dbfile.Report) bool {
 	revision := min(s.Last, whole.Revision)
 	if s.Chain == nil || revision < s.Chain.First || revision <= whole.CompactRevision {
 		return false
