@@ -13,8 +13,8 @@ type Moment struct {
 	Revision int64
 }
 
-// Moments show when a cluster had which revision, in the order of time. Revisions do not go down. In JSON, they are an
-// object with a revision for each time.
+// Moments show when a cluster had which revision, in the order of revisions. Times go back only where a clock has
+// stepped; see [Moments.Read]. In JSON, they are an object with a revision for each time.
 type Moments []Moment
 
 // maxMoments is the number of moments in a manifest. [Moments.thin] keeps those that are needed most.
@@ -34,7 +34,8 @@ func (m Moments) Add(at time.Time, revision int64) Moments {
 		if m = m[:n-1]; n > 1 && m[n-2].Revision == replaced.Revision {
 			m = m.Add(at.Add(-time.Second), replaced.Revision) // nothing was written until then
 		}
-	case n > 0 && !at.After(m[n-1].Time): // the clock was set back
+	case n > 0 && revision > m[n-1].Revision && IsFuture(m[n-1].Time, at): // it shows that the clock has stepped
+	case n > 0 && !at.After(m[n-1].Time):
 		return m
 	case n > 1 && m[n-2].Revision == revision && m[n-1].Revision == revision:
 		m = m[:n-1]
@@ -45,12 +46,16 @@ func (m Moments) Add(at time.Time, revision int64) Moments {
 // Join returns the moments of both that have a revision from first to last.
 func (m Moments) Join(later Moments, first, last int64) (joined Moments) {
 	all := slices.Concat(m, later)
-	slices.SortStableFunc(all, func(a, b Moment) int { return a.Time.Compare(b.Time) })
+	slices.SortFunc(all, compareMoments)
 	for _, next := range all {
-		after := len(joined) == 0 || next.Revision >= joined[len(joined)-1].Revision // clocks of machines differ
-		if next.Revision >= first && next.Revision <= last && after {
-			joined = joined.Add(next.Time, next.Revision)
+		if next.Revision < first || next.Revision > last {
+			continue
 		}
+		// An observation can be dated a little late. The higher revision then shows more.
+		for n := len(joined); n > 0 && joined[n-1].Time.After(next.Time) && !IsFuture(joined[n-1].Time, next.Time); n-- {
+			joined = joined[:n-1]
+		}
+		joined = joined.Add(next.Time, next.Revision)
 	}
 	return joined
 }
@@ -62,7 +67,8 @@ func (m Moments) thin() Moments {
 		newest := m[len(m)-1].Time
 		best, least := 1, 0.0
 		for i := 1; i < len(m)-1; i++ {
-			gap := float64(m[i+1].Time.Sub(m[i-1].Time)) / float64(newest.Sub(m[i].Time))
+			span := m[i+1].Time.Sub(m[i].Time).Abs() + m[i].Time.Sub(m[i-1].Time).Abs() // a step of the clock stays
+			gap := float64(span) / float64(newest.Sub(m[i].Time).Abs()+1)
 			if i == 1 || gap < least {
 				best, least = i, gap
 			}
@@ -72,14 +78,12 @@ func (m Moments) thin() Moments {
 	return m
 }
 
-// Around returns the last moment at or before a time, and the first one after it. They are zero if there are none.
+// Around returns the first moment after a time, and the one before it. They are zero if there are none.
 func (m Moments) Around(at time.Time) (before, after Moment) {
-	i, _ := slices.BinarySearchFunc(m, at, func(m Moment, at time.Time) int {
-		if m.Time.After(at) {
-			return 1
-		}
-		return -1
-	})
+	i := slices.IndexFunc(m, func(m Moment) bool { return m.Time.After(at) })
+	if i < 0 {
+		i = len(m)
+	}
 	if i > 0 {
 		before = m[i-1]
 	}
@@ -110,7 +114,7 @@ func (m Moments) Written(revision int64) (after, before time.Time) {
 func (m Moments) MarshalJSON() ([]byte, error) {
 	revisions := make(map[time.Time]int64, len(m))
 	for _, one := range m {
-		revisions[one.Time.UTC()] = one.Revision
+		revisions[one.Time.UTC()] = one.Revision // of two with one time, the higher one shows the step of the clock
 	}
 	return json.Marshal(revisions)
 }
@@ -125,6 +129,6 @@ func (m *Moments) UnmarshalJSON(b []byte) error {
 	for at, revision := range revisions {
 		*m = append(*m, Moment{at.UTC(), revision})
 	}
-	slices.SortFunc(*m, func(a, b Moment) int { return a.Time.Compare(b.Time) })
+	slices.SortFunc(*m, compareMoments)
 	return nil
 }

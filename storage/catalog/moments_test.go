@@ -34,7 +34,7 @@ func TestMomentsAdd(t *testing.T) {
 	for i, revision := range []int64{5, 5, 5, 5, 6, 6, 6, 9} {
 		m = m.Add(testTime.Add(time.Duration(i)*15*time.Second-time.Millisecond), revision)
 	}
-	m = m.Add(testTime, 10) // the clock was set back
+	m = m.Add(testTime.Add(time.Minute), 10) // the clock was corrected a little
 	want := Moments{{testTime, 5}, {testTime.Add(45 * time.Second), 5}, {testTime.Add(60 * time.Second), 6},
 		{testTime.Add(90 * time.Second), 6}, {testTime.Add(105 * time.Second), 9}}
 	if !reflect.DeepEqual(m, want) {

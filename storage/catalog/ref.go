@@ -79,7 +79,7 @@ func ParseMoment(s string, now time.Time) (time.Time, error) {
 //   - an id of a line or such a prefix: the newest of that line,
 //   - digits alone, a revision: the last at or below it in the current line,
 //   - a moment (see [ParseMoment]): the last at or before it in the current line; if that line is younger than the
-//     moment, in any other but imports.
+//     moment, in any other but imports. A moment that a step of the clock has made ambiguous is an [ErrReference].
 //
 // The newest backup is the one with the highest revision. Backups that failed their verification are skipped, unless
 // ref is the backup's own id. note describes the choice for a person, such as skipped backups, and may be empty. If no
@@ -313,6 +313,19 @@ func (f finder) moment(ref string) (Snapshot, string, error) {
 				reasonSuffix(joinNotes(note, f.describeOldestAfter(moment))))
 		}
 		note = joinNotes(fmt.Sprintf("it is from before the last restore or rebuild, in line %s", s.Line), other)
+	}
+
+	t := timelineOf(s.Line, f.snaps).Beside(s)
+	r := t.Moments().Read(moment, f.now)
+	isSetBack := func(o Snapshot) bool { return o.Revision > s.Revision && IsFuture(s.Time, o.Time) }
+	if r.Late.Revision > s.Revision && slices.ContainsFunc(t, isSetBack) {
+		s = t[t.FirstWith(r.Late.Revision)]
+	}
+	if r.IsAmbiguous() {
+		earlier := t[max(0, t.FirstWith(r.Early.Revision+1)-1)]
+		return Snapshot{}, "", badReferencef("%s can mean more than one backup, because higher revisions have "+
+			"earlier times, as after a step of the clock: name %s with revision %d, or %s with revision %d",
+			moment.UTC().Format(time.RFC3339), earlier.ID, earlier.Revision, s.ID, s.Revision)
 	}
 	return s, joinNotes(fmt.Sprintf("taken %s before the moment asked for", Age(moment.Sub(s.Time))), note), nil
 }

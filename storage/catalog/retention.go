@@ -182,6 +182,11 @@ func (p Policy) decideCurrent(now time.Time, line []Decision) {
 	}
 	p.within(newest, line)
 	p.buckets(line, func(bucket, int) time.Time { return time.Time{} })
+
+	i := slices.IndexFunc(line, func(d Decision) bool { return !d.Snapshot.Failed() })
+	if i >= 0 && !line[i].Keep { // a clock that was behind has dated it
+		line[i].keep("it has the newest state")
+	}
 }
 
 // decideOld applies them to a line that has ended.
@@ -191,14 +196,23 @@ func (p Policy) decideOld(now time.Time, line []Decision) {
 		return
 	}
 	// An import is as old as its contents: what counts is when it was brought in.
-	end := laterOf(line[i].Snapshot.Time, line[i].Snapshot.Modified).Add(p.OldLines)
-	if now.Before(end) {
+	ended := line[i].Snapshot.Modified
+	for _, d := range line[i:] { // whatever their times, the others are not newer
+		if !d.Snapshot.Failed() {
+			ended = laterOf(ended, d.Snapshot.Time)
+		}
+	}
+	if end := ended.Add(p.OldLines); now.Before(end) {
 		p.newest(line, max(p.Last, p.Minimum, 1), func(n int) string {
 			return fmt.Sprintf("old line: number %d, held until %s", n, end.UTC().Format(time.RFC3339))
 		})
 	}
 	p.within(now, line)
 	p.buckets(line, func(b bucket, n int) time.Time { return b.since(now, n) })
+
+	if !line[i].Keep && slices.ContainsFunc(line, func(d Decision) bool { return d.Keep }) {
+		line[i].keep("it has the newest state of its line")
+	}
 }
 
 // newest keeps the first n that count.
