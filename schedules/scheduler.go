@@ -153,11 +153,15 @@ func (s Scheduler) waitDue(
 			job.Planned(at)
 		}
 	}
-	for {
+	for seen := last; ; {
 		now := s.now()
-		if now.Before(last.Add(-maxCorrection)) {
-			last, planned = now, time.Time{}
+		if now.Before(seen.Add(-maxCorrection)) { // the clock was set back
+			planned, dueSince = time.Time{}, time.Time{}
+			if last.After(now) {
+				last = now
+			}
 		}
+		seen = now
 		if planned.IsZero() && !job.Schedule.IsZero() {
 			due := job.Schedule.Due(last, now, job.Offset)
 			if !due.IsZero() && job.Shared {
@@ -261,9 +265,10 @@ func sleep(ctx context.Context, stop <-chan struct{}, d time.Duration) bool {
 	}
 }
 
+// now returns the wall clock. Comparisons would use a monotonic reading instead, and miss its jumps.
 func (s Scheduler) now() time.Time {
 	if s.Now != nil {
-		return s.Now()
+		return s.Now().Round(0)
 	}
-	return time.Now()
+	return time.Now().Round(0)
 }

@@ -399,3 +399,27 @@ func TestDaylightSaving(t *testing.T) {
 		})
 	}
 }
+
+// A job that was put off while the clock was ahead does not wait until that time comes again.
+func TestEarlyJobAfterTheClockIsCorrected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var jump atomic.Int64
+		var runs atomic.Int32
+		now := func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
+		job := Job{
+			Key: "dcs/verify", Schedule: mustParse(t, "@every 6h"), Last: lastRun(now()),
+			Early: func(time.Time) bool { return jump.Load() > 0 },
+			Run:   func(context.Context, Attempt) error { runs.Add(1); return nil },
+		}
+		go Scheduler{Gate: NewGate(1), Log: silentLogger(), Now: now}.Run(t.Context(), nil, []Job{job})
+
+		time.Sleep(time.Minute)
+		jump.Store(int64(365 * 24 * time.Hour))
+		time.Sleep(time.Minute)
+		jump.Store(0)
+		time.Sleep(6 * time.Hour)
+		if runs.Load() != 1 {
+			t.Errorf("%d runs in six hours, want 1", runs.Load())
+		}
+	})
+}

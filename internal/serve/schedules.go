@@ -67,7 +67,7 @@ func Upcoming(ctx context.Context, cl *config.Cluster, repo *repository.Reposito
 	runs, err := repo.Recorded(ctx, recently)
 	since := recently
 	for _, s := range set {
-		if _, ok := lastRun(runs, s.record); !ok {
+		if _, ok := lastRun(runs, s.record, now); !ok {
 			since = slices.MinFunc([]time.Time{since, now.AddDate(0, 0, -120), s.Previous(now)}, time.Time.Compare)
 		}
 	}
@@ -84,7 +84,7 @@ func Upcoming(ctx context.Context, cl *config.Cluster, repo *repository.Reposito
 		} else if err != nil {
 			row.Outcome = outcomeUnknown
 		}
-		counted, ok := lastRun(runs, s.record)
+		counted, ok := lastRun(runs, s.record, now)
 		if !ok && err != nil {
 			counted.Started = now // that it is due now would be a guess
 		}

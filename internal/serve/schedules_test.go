@@ -38,3 +38,21 @@ func TestUpcomingOfARareSchedule(t *testing.T) {
 		t.Errorf("after one that was cancelled: %+v, %v; want the next at %s", rows, err, next)
 	}
 }
+
+func TestRunFromTheFutureHidesNoMissedRun(t *testing.T) {
+	now := time.Date(2026, 12, 17, 12, 30, 0, 0, time.UTC)
+	repo, err := repository.New(repository.Options{Cluster: "dcs",
+		Stores: []repository.Named{{Name: "main", Store: memory.New(nil)}}})
+	if err == nil {
+		err = repo.Record(t.Context(), catalog.Run{ID: catalog.NewID(catalog.KindRun), Kind: "backup", Outcome: "ok",
+			Cluster: "dcs", Started: now.AddDate(1, 0, 0)})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	of := &config.Cluster{Name: "dcs", Schedules: config.Schedules{Snapshot: config.Crons{"@daily"}}}
+	if rows, err := Upcoming(t.Context(), of, repo, now, 1); err != nil || !rows[0].Next[0].Equal(now) {
+		t.Errorf("%+v, %v; want the next backup now", rows, err)
+	}
+}

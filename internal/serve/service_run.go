@@ -133,7 +133,7 @@ func (s *service) lastRecord(ctx context.Context, c clusterJobs, kind string, si
 	ctx, cancel := context.WithTimeout(ctx, smallTimeout) // after an error, the run counts as missing
 	defer cancel()
 	runs, err := c.Repository.Recorded(ctx, since)
-	last, ok := lastRun(runs, kind)
+	last, ok := lastRun(runs, kind, s.o.Now())
 	if ok && !last.Started.Before(since) {
 		return last.Started, nil // a store that did not answer can only have an earlier one
 	}
@@ -141,10 +141,12 @@ func (s *service) lastRecord(ctx context.Context, c clusterJobs, kind string, si
 }
 
 // lastRun returns the newest run that counts for a schedule. runs must be sorted by time. Cancelled runs and failed
-// backups do not count, so they are repeated. A failed verification counts, because it has found something.
-func lastRun(runs []catalog.Run, kind string) (last catalog.Run, ok bool) {
+// backups do not count, so they are repeated. A failed verification counts, because it has found something. A run
+// from the future does not count, because its time is unknown.
+func lastRun(runs []catalog.Run, kind string, now time.Time) (last catalog.Run, ok bool) {
 	for _, r := range slices.Backward(runs) {
-		if r.Kind == kind && r.Outcome != "cancelled" && (r.Outcome != "failed" || kind != "backup") {
+		isRepeated := r.Outcome == "cancelled" || r.Outcome == "failed" && kind == "backup"
+		if r.Kind == kind && !isRepeated && !catalog.IsFuture(r.Started, now) {
 			return r, true
 		}
 	}
