@@ -171,7 +171,7 @@ func (t Target) readRuns(ctx context.Context, repo *repository.Repository, s *St
 func (t Target) readNewest(ctx context.Context, f *backupFacts, newest catalog.Snapshot, now time.Time, c *Result) {
 	s := &f.stored
 	s.Revision = c.Survey.Revision
-	c.LastBackup = &Backup{ID: newest.ID, AgeSeconds: now.Sub(newest.Time).Seconds()}
+	c.LastBackup = &Backup{ID: newest.ID, AgeSeconds: now.Sub(catalog.DateOf(newest, s.Snaps, now)).Seconds()}
 
 	if t.Capture > 0 {
 		s.Changes = t.checkCapture(ctx, c.History, t.askHead(ctx, f.running.history, c.Survey.Statuses), c)

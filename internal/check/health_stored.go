@@ -90,11 +90,18 @@ func (s Stored) defaultAgeLimit(newest catalog.Snapshot) time.Duration {
 // ExceedsDefaultAge reports whether the objectives set no age limit, the cluster has writes that are not stored, and
 // the stored state is older than the default limit.
 func (s Stored) ExceedsDefaultAge(now time.Time, o Objectives) bool {
-	newest, ok := catalog.Newest(s.Snaps)
+	newest, ok := s.newestAt(now)
 	if !ok || o.RPO > 0 || o.BackupAge > 0 || s.Revision <= max(newest.Revision, s.Changes.Revision) {
 		return false
 	}
 	return now.Sub(s.withChanges(newest).Time) > s.defaultAgeLimit(newest)
+}
+
+// newestAt returns the backup that a restore takes, with the time from which its age counts.
+func (s Stored) newestAt(now time.Time) (catalog.Snapshot, bool) {
+	newest, ok := catalog.Newest(s.Snaps)
+	newest.Time = catalog.DateOf(newest, s.Snaps, now)
+	return newest, ok
 }
 
 // withChanges returns a backup with the name and the time of the state that its captured changes reach.
@@ -209,7 +216,7 @@ func (j *storedJudgement) badBackups() {
 
 // age compares the age of the newest good backup with the objective.
 func (j *storedJudgement) age() {
-	newest, ok := catalog.Newest(j.Snaps)
+	newest, ok := j.newestAt(j.now)
 	isUnconfirmed := func(s catalog.Snapshot) bool { return s.Unconfirmed && !s.Failed() }
 	switch {
 	case !ok && j.known() && slices.ContainsFunc(j.Snaps, isUnconfirmed):

@@ -168,7 +168,7 @@ func (e *events) StateChanged(s state) {
 	m := storedSample{LastVerified: s.Stored.LastVerified(), Backups: map[string]int{}, Reachable: map[string]bool{}}
 	m.Captured, m.Readiness = s.StoredUntil(), s.Stored.Readiness
 	if newest, ok := catalog.Newest(s.Stored.Snaps); ok {
-		m.Last, m.LastBytes = newest.Time, newest.StoredBytes
+		m.Last, m.LastBytes = catalog.DateOf(newest, s.Stored.Snaps, time.Now()), newest.StoredBytes
 	}
 	for _, b := range s.Stored.Snaps {
 		if b.Failed() || len(b.Damaged) > 0 {
