@@ -29,6 +29,7 @@ type review struct {
 	bases    []catalog.Snapshot // the backups that are states of the stream, the oldest first
 	newest   catalog.Snapshot   // see [repository.NewestWritten]
 	unlisted map[string]error   // by store
+	misdated catalog.Snapshot   // the newest backup, if only its time keeps it from being a base; or zero
 	isLeft   bool               // see [archive.Listing.HasLeft]
 }
 
@@ -71,9 +72,15 @@ func (r *review) findBases(h *history.History) {
 			break
 		}
 	}
+	listed, now := archive.Listing{Lines: lines}, time.Now()
+
+	r.misdated = catalog.Snapshot{}
+	if b, ok := catalog.Newest(backups); ok && b.Revision > r.start && listed.IsOfCluster(r.stream, b) &&
+		(catalog.IsFuture(b.Time, now) || catalog.IsFuture(r.stream.Began, b.Time)) {
+		r.misdated = b
+	}
 	r.bases = slices.DeleteFunc(backups, func(b catalog.Snapshot) bool {
-		return b.Failed() || b.Imported || b.Revision < r.start || b.Time.After(time.Now()) ||
-			!(archive.Listing{Lines: lines}).MayInclude(r.stream, b)
+		return b.Failed() || b.Imported || b.Revision < r.start || b.Time.After(now) || !listed.MayInclude(r.stream, b)
 	})
 }
 
@@ -131,6 +138,9 @@ func (r *review) listChanges(ctx context.Context, after int64, stores ...string)
 func (r *review) inspect(ctx context.Context, store string, revision int64) finding {
 	if err := r.unlisted[store]; err != nil {
 		return finding{lacks: err}
+	}
+	if b := r.misdated; slices.Contains(b.Stores, store) && b.Revision < revision { // the next one replaces it as newest
+		return finding{lacks: fmt.Errorf("a wrong clock has dated backup %s", b.ID), needsBackup: true}
 	}
 	for _, base := range slices.Backward(r.bases) {
 		if !slices.Contains(base.Stores, store) || slices.Contains(base.Damaged, store) {

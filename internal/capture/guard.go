@@ -70,7 +70,7 @@ func (c *capture) reviewStores(ctx context.Context, shared *history.History) (li
 		r.findBases(c.load(ctx))
 	}
 	c.followEncryption(ctx, r.newest)
-	if r.isLeft {
+	if r.isLeft || catalog.IsFuture(r.stream.Began, time.Now()) { // it can include no new backup
 		c.left.Store(r.stream)
 		return urgentTime, nil
 	}

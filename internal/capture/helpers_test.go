@@ -44,6 +44,8 @@ type fixture struct {
 
 	tries, returns atomic.Int32 // calls of Tried and StoreIsBack
 
+	clockStep atomic.Int64 // by how much the clock of the next backup is ahead
+
 	backups []int64 // their revisions
 	falls   int
 	status  Status
@@ -183,7 +185,8 @@ func (f *fixture) backup(source string) error {
 	if err != nil {
 		return err
 	}
-	u, err := f.direct.Begin(ctx, catalog.NewSnapshot(line.Line, time.Now(), m.Revision, false))
+	now := time.Now().Add(time.Duration(f.clockStep.Swap(0)))
+	u, err := f.direct.Begin(ctx, catalog.NewSnapshot(line.Line, now, m.Revision, false))
 	if err != nil {
 		return err
 	}

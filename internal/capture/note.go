@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/disk"
@@ -65,7 +66,7 @@ func (n *note) advance(g *segment) {
 func (n *note) see(m catalog.Moment) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if m.Time.After(n.Seen.Time) {
+	if m.Time.After(n.Seen.Time) || !m.Time.IsZero() && catalog.IsFuture(n.Seen.Time, time.Now()) {
 		n.Seen = m
 		n.write()
 	}

@@ -242,6 +242,8 @@ func (s *session) compare(p probe) error {
 		s.noteProbe(p)
 	}
 	switch s.silent++; {
+	case s.left.Load() == s.own && s.own.Began.After(p.Time):
+		return fmt.Errorf("the clock has stepped back: %w", errBroken)
 	case s.left.Load() == s.own:
 		return fmt.Errorf("a person has chosen between two writers: %w", errBroken)
 	case s.complete >= s.backlog:
