@@ -115,7 +115,8 @@ func (ga *gatherer) addLatest(ctx context.Context, g *groundwork, latest *databa
 		switch {
 		case s.Failed() || imports[s.Line] || s.ID == chosen.ID:
 		case s.Line == chosen.Line:
-			if s.Revision <= chosen.Revision && isNewer(chosen, s) {
+			isEarlierInStore := s.Revision < chosen.Revision && s.SharesStore(chosen) // whatever its time is
+			if isEarlierInStore || s.Revision <= chosen.Revision && isNewer(chosen, s) {
 				earlier = append(earlier, s)
 			}
 		case !s.Time.Before(newest[s.Line].Time):

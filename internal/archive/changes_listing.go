@@ -143,6 +143,34 @@ func (l Listing) After(b catalog.Snapshot) []*Stream {
 	return streams
 }
 
+// Misdated returns the streams that may continue a backup, although its time is outside of theirs. They have the next
+// revision in a store of the backup, and they include an earlier backup of its line, or began by a clock that was
+// ahead. Only the contents can prove that.
+func (l Listing) Misdated(b catalog.Snapshot, backups []catalog.Snapshot) []*Stream {
+	return slices.DeleteFunc(l.OfLine(b.Line, backups), func(s *Stream) bool {
+		if l.Includes(s, b) || b.Encrypted != s.Encrypted || l.HasLeft(s, b.Line) {
+			return true
+		}
+		follows := func(o Object) bool { return o.continues(b.Revision) && o.isBeside(b) }
+		showsStep := func(o Object) bool { return catalog.IsFuture(s.Began, o.Time) }
+		isEarlierState := func(a catalog.Snapshot) bool {
+			isEarlier := a.Revision < b.Revision || a.Revision == b.Revision && a.Time.Before(b.Time)
+			return a.Line == b.Line && isEarlier && l.Includes(s, a)
+		}
+		return !slices.ContainsFunc(s.Objects, follows) ||
+			!slices.ContainsFunc(s.Objects, showsStep) && !slices.ContainsFunc(backups, isEarlierState)
+	})
+}
+
+// SharesStore reports whether a store of a backup, or the queue, has objects of the stream.
+func (s *Stream) SharesStore(b catalog.Snapshot) bool {
+	return slices.ContainsFunc(s.Objects, func(o Object) bool { return o.isBeside(b) })
+}
+
+func (o Object) isBeside(b catalog.Snapshot) bool {
+	return o.Store == queueName || slices.Contains(b.Stores, o.Store)
+}
+
 // Reach is [Stream.Reach] for a backup and the best stream.
 func (l Listing) Reach(b catalog.Snapshot) catalog.Moment {
 	from := catalog.Moment{Time: b.Time, Revision: b.Revision}

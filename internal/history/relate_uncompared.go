@@ -42,10 +42,11 @@ type Manifests interface {
 // UncomparedBackups returns the good backups that may be of another history than m, although no line shows that, the
 // newest first. Their store was unreachable when m, a backup before m or another such backup was taken, and they have
 // not been compared since. The newest backup of the line counts too if its revision is lower, because the cluster went
-// back while m was unreachable. A backup from which captured changes lead to m does not count.
+// back while m was unreachable. A backup from which captured changes lead to m does not count, nor does one that
+// only a step of the clock has dated into a gap.
 func UncomparedBackups(ctx context.Context, stored Manifests, lines []catalog.Line, snaps []catalog.Snapshot,
 	m catalog.Manifest, now time.Time) (found []catalog.Snapshot) {
-	gaps, snaps := slices.Concat(m.Gaps, m.BlindGaps), slices.Clone(snaps)
+	gaps, snaps := gapsOf(m), slices.Clone(snaps)
 	catalog.Mark(snaps, lines)
 	slices.SortStableFunc(snaps, func(a, b catalog.Snapshot) int {
 		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.Revision, a.Revision))
@@ -54,25 +55,92 @@ func UncomparedBackups(ctx context.Context, stored Manifests, lines []catalog.Li
 		return s.Line == m.Line && !s.Failed() && !s.Time.After(now)
 	})
 	chosen := slices.ContainsFunc(lines, func(l catalog.Line) bool { return l.Line == m.Line && l.Accepted })
+	steps := clockSteps{stored, snaps, map[string][]gap{}}
 	for i, s := range snaps {
-		hides := func(g gap) bool { // who accepts a line decides against the others
-			return isIn(g, s.Time) && (s.Line == m.Line || g[0].IsZero() && !s.Imported && !chosen)
+		if s.ID == m.ID || s.Failed() || s.Line == m.Line && beginsAt(gaps, s.Time) {
+			continue
 		}
-		if i == newest && s.Time.After(m.Time) && s.Revision < m.Revision {
+		if i == newest && s.Time.After(m.Time) && s.Revision < m.Revision && !steps.wasAhead(ctx, s) {
 			gaps = append(gaps, gap{m.Time, s.Time.Add(time.Second)})
 		}
-		if s.ID == m.ID || s.Failed() || !slices.ContainsFunc(gaps, hides) {
+		hides := func(g gap) bool { // who accepts a line decides against the others
+			return isIn(g, s.Time) && (s.Line == m.Line || g[0].IsZero() && !s.Imported && !chosen) &&
+				!steps.precedes(ctx, s, g)
+		}
+		if !slices.ContainsFunc(gaps, hides) || steps.wasAhead(ctx, s) {
 			continue
 		}
 		own, err := stored.Manifest(ctx, s)
+		if !slices.ContainsFunc(gaps, func(g gap) bool { return !endsAt(gapsOf(own), g[1]) && hides(g) }) {
+			continue // it has inherited these gaps, so it follows them
+		}
 		if err != nil || own.ClusterID != m.ClusterID || !shareStream(ctx, stored.Changes(), s, m) {
 			found = append(found, s)
 		}
 		if err == nil { // else it may have missed every earlier one
-			gaps = closeGaps(gaps, s.Time, slices.Concat(own.Gaps, own.BlindGaps))
+			gaps = closeGaps(gaps, s.Time, gapsOf(own))
 		}
 	}
 	return found
+}
+
+// beginsAt reports whether one of the gaps begins at a time. Then the backup of this time was compared.
+func beginsAt(gaps []gap, t time.Time) bool {
+	return slices.ContainsFunc(gaps, func(g gap) bool { return g[0].Equal(t) })
+}
+
+func endsAt(gaps []gap, t time.Time) bool {
+	return slices.ContainsFunc(gaps, func(g gap) bool { return g[1].Equal(t) })
+}
+
+func gapsOf(m catalog.Manifest) []gap { return slices.Concat(m.Gaps, m.BlindGaps) }
+
+// clockSteps finds the backups whose times are out of order because a clock has stepped back. A cluster that went back
+// leaves the same listing. But only after a step does a manifest know of a later time than its own.
+type clockSteps struct {
+	stored Manifests
+	snaps  []catalog.Snapshot // the latest time first
+	gaps   map[string][]gap   // by the IDs of the backups whose manifests were read
+}
+
+// gapsOf returns no gaps for a manifest that cannot be read.
+func (c clockSteps) gapsOf(ctx context.Context, b catalog.Snapshot) []gap {
+	if _, isRead := c.gaps[b.ID]; !isRead {
+		m, _ := c.stored.Manifest(ctx, b)
+		c.gaps[b.ID] = gapsOf(m)
+	}
+	return c.gaps[b.ID]
+}
+
+// precedes reports whether s is from before the backup that begins a gap, although its time is later.
+func (c clockSteps) precedes(ctx context.Context, s catalog.Snapshot, g gap) bool {
+	byTime := func(b catalog.Snapshot, t time.Time) int { return t.Compare(b.Time) }
+	i, _ := slices.BinarySearchFunc(c.snaps, g[0], byTime)
+	for _, b := range c.snaps[i:] {
+		if !b.Time.Equal(g[0]) {
+			break
+		}
+		reaches := func(known gap) bool { // a gap ends a little before the time of its backup
+			return !known[0].Before(s.Time) || known[1].After(b.Time) && !catalog.IsFuture(s.Time, known[1])
+		}
+		if b.Line == s.Line && b.Revision >= s.Revision && b.SharesStore(s) &&
+			slices.ContainsFunc(c.gapsOf(ctx, b), reaches) {
+			return true
+		}
+	}
+	return false
+}
+
+// wasAhead reports whether s was compared by the next backup with a higher revision and an earlier time.
+func (c clockSteps) wasAhead(ctx context.Context, s catalog.Snapshot) bool {
+	var next catalog.Snapshot
+	for _, b := range c.snaps {
+		isSetBack := b.Line == s.Line && b.Revision > s.Revision && b.Time.Before(s.Time)
+		if isSetBack && b.SharesStore(s) && (next.ID == "" || b.Revision <= next.Revision) {
+			next = b
+		}
+	}
+	return next.ID != "" && beginsAt(c.gapsOf(ctx, next), s.Time)
 }
 
 // shareStream reports whether one stream of captured changes leads from an earlier backup of the cluster to m.
@@ -120,8 +188,14 @@ type Gaps struct{ Last, Blind []gap }
 // Inherit adds the gaps of the backup before. compared is the one of its [UncomparedBackups] that is compared now, or
 // zero.
 func (own *Gaps) Inherit(before, compared catalog.Manifest) {
+	reached := before.Time
+	for _, g := range own.Last {
+		if g[1].Before(reached) { // the clock of the backup before may have been ahead
+			reached = g[1]
+		}
+	}
 	open := func(gaps, missed []gap) []gap {
-		gaps = slices.DeleteFunc(slices.Clone(gaps), func(g gap) bool { return before.Time.Sub(g[1]) > blindFor })
+		gaps = slices.DeleteFunc(slices.Clone(gaps), func(g gap) bool { return reached.Sub(g[1]) > blindFor })
 		return closeGaps(gaps, compared.Time, missed)
 	}
 	last := open(slices.Concat(before.Gaps, own.Last), compared.Gaps)

@@ -95,7 +95,7 @@ func parseWallClock(text string, now time.Time) (wall time.Time, zone *time.Loca
 	switch wall = on(present.Date()); {
 	case isDate:
 		wall = on(date.Date())
-	case day == "YESTERDAY", day == "" && wall.After(present.Add(clockSkew)):
+	case day == "YESTERDAY", day == "" && catalog.IsFuture(wall, present):
 		wall = wall.AddDate(0, 0, -1)
 	case day != "" && day != "TODAY":
 		// A log from a zone ahead of ours must give a time in the future, which is rejected, and not one of last year.

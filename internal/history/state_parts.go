@@ -223,6 +223,9 @@ func (f *Finder) partsOf(ctx context.Context, t catalog.Timeline, first, last in
 // revision.
 func (f *Finder) FirstChange(ctx context.Context, text string) (int64, error) {
 	return f.bound(ctx, text, 1, func(at time.Time) int64 {
+		if reading, isStepped := f.findStep(ctx, f.timelines(), at); isStepped {
+			return reading.Early.Revision + 1
+		}
 		for _, t := range f.timelines() {
 			before, _ := f.around(ctx, t, at)
 			captured, _, _ := f.capturedAt(ctx, t[0].Line, at) // without it, the bound is only less exact
@@ -242,6 +245,9 @@ func (f *Finder) FirstChange(ctx context.Context, text string) (int64, error) {
 // after the newest backup.
 func (f *Finder) LastChange(ctx context.Context, text string) (int64, error) {
 	return f.bound(ctx, text, 0, func(at time.Time) (last int64) {
+		if reading, isStepped := f.findStep(ctx, f.timelines(), at); isStepped {
+			return reading.Next.Revision
+		}
 		for _, t := range f.timelines() {
 			until, exact, _ := f.capturedAt(ctx, t[0].Line, at) // without it, the bound is only less exact
 			if !exact {

@@ -78,9 +78,6 @@ func (r Ref) String() string {
 	return cmp.Or(r.Name, strconv.FormatInt(r.Revision, 10))
 }
 
-// clockSkew is how far the clocks of two machines, or two readings of a clock in one command, may differ.
-const clockSkew = time.Minute
-
 // IsRelative reports whether text is a moment that moves with the clock, such as "2h ago" or "15:10".
 func IsRelative(text string, now time.Time) bool {
 	early, _ := ParseRef(text, now)
@@ -97,7 +94,7 @@ func Repeats(text, earlier string, then time.Time) bool {
 		return text == earlier
 	}
 	late := a.Moment.Sub(b.Moment)
-	return late == 0 || late > 0 && late < clockSkew && IsRelative(text, then) && !IsRelative(earlier, then)
+	return late == 0 || late > 0 && late < catalog.ClockSkew && IsRelative(text, then) && !IsRelative(earlier, then)
 }
 
 // refError is a [catalog.ErrReference] with its reason.

@@ -61,7 +61,7 @@ func (f *Finder) Resolve(ctx context.Context, r Request) (p Point, err error) {
 		return p, err
 	case r.Before != "" && r.At != "":
 		return p, badRef("--before finds the revision itself: without --at")
-	case ref.Moment.After(f.Now.Add(clockSkew)):
+	case catalog.IsFuture(ref.Moment, f.Now):
 		return p, badRef("%s is in the future", ref.Moment.Format(time.RFC3339))
 	case r.Before != "":
 		p, err = f.before(ctx, r)
@@ -70,7 +70,9 @@ func (f *Finder) Resolve(ctx context.Context, r Request) (p Point, err error) {
 	case r.Whole:
 		p, err = f.whole(ctx, r, ref)
 	case !ref.Moment.IsZero():
-		if p, err = f.atMoment(ctx, ref.Moment); err == nil {
+		if reading, isStepped := f.findStep(ctx, catalog.Timelines(f.Lines, f.Snaps), ref.Moment); isStepped {
+			p, err = f.atStep(ctx, reading, ref.Moment)
+		} else if p, err = f.atMoment(ctx, ref.Moment); err == nil {
 			p, err = f.refineMoment(ctx, p, ref.Moment)
 		}
 		if err == nil {

@@ -81,6 +81,7 @@ type stateWorld struct {
 	line      catalog.Line
 	value     string // of the keys; it differs between histories
 	compacted int64
+	steps     map[int64]time.Duration // by how much the clock is ahead at a revision
 	stream    *archive.Stream
 	live      *Source
 	ids       map[string]string // of the backups, by their names in the tables
@@ -98,7 +99,7 @@ func (all stateEvents) then(later ...event) stateEvents {
 // build returns the world after the events, and a Finder for it at 18:00.
 func (all stateEvents) build(t *testing.T) (*stateWorld, *Finder) {
 	noon := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
-	w := &stateWorld{t: t, dir: t.TempDir(), now: noon, ids: map[string]string{}}
+	w := &stateWorld{t: t, dir: t.TempDir(), now: noon, ids: map[string]string{}, steps: map[int64]time.Duration{}}
 	w.store = memory.New(func() time.Time { return w.now })
 	w.openLine(catalog.Line{Time: noon, Source: catalog.LineLive})
 	for _, happen := range all {
@@ -146,7 +147,7 @@ func (w *stateWorld) openLine(l catalog.Line) {
 }
 
 func (w *stateWorld) timeOf(revision int64) time.Time {
-	return w.line.Time.Add(time.Duration(revision) * time.Minute)
+	return w.line.Time.Add(time.Duration(revision)*time.Minute + w.steps[revision])
 }
 
 func (w *stateWorld) rowAt(revision int64) (row []byte, deleted bool) {
