@@ -35,3 +35,19 @@ func TestClockStepChangesNoState(t *testing.T) {
 		})
 	}
 }
+
+// The newest backup has a time at which capture did not run.
+func TestChangesContinueAMisdatedBackup(t *testing.T) {
+	t.Parallel()
+	s := newPlainSite(t, "    capture: 1s")
+	serve := s.serveUntilBase()
+	s.objectWith(s.put(4, 4))
+	s.backUpAgo(-time.Hour)
+	s.objectWith(s.put(5, 5))
+	want := s.rows()
+	serve.Kill(t)
+
+	s.lose()
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK)
+	etcdtest.MustEqual(t, want, s.rows())
+}

@@ -84,7 +84,7 @@ func (f *Finder) extend(ctx context.Context, p Point, until int64) (Point, error
 	}
 	listed, base := f.Captured(ctx, p.Revision), p.Source
 	best := &archive.Chain{Span: archive.Span{Last: p.Revision}}
-	for _, s := range listed.After(p.Backup) {
+	for _, s := range f.streamsAfter(ctx, listed, base) {
 		if min(s.End().Last, until) <= best.Last {
 			continue
 		}

@@ -80,6 +80,26 @@ func TestMomentsNearAStep(t *testing.T) {
 	}
 }
 
+func TestLatestAfterAStep(t *testing.T) {
+	continued := func(by time.Duration, between ...event) stateEvents {
+		return stateEvents{backup("A", 10), stateCaptured(11, 20), stateCaptured(21, 25), stepped(20, 20, by)}.
+			then(between...).then(backup("B", 20))
+	}
+	beganAhead := stateEvents{stepped(10, 10, time.Hour), backup("A", 10), stateCaptured(11, 25), backup("B", 20)}
+
+	resolveAll(t, []resolveCase{
+		{"the newest backup is dated ahead", continued(time.Hour), Request{}, "B+ 25"},
+		{"it is dated back", continued(-time.Hour), Request{}, "B+ 25"},
+		{"it is of another history", continued(time.Hour, otherValues), Request{}, "B 20 inexact broken"},
+		{"it cannot be compared", continued(time.Hour, compactedAt(20)), Request{}, "B 20 inexact broken"},
+		{"the stream is dated ahead", beganAhead, Request{}, "B+ 25"},
+		{"before a key", continued(-time.Hour).then(runsAt(25)), Request{Before: "/gone", Replaces: true}, "B+ 22"},
+		{"a whole backup by its time", steppedBackups(-time.Hour), Request{At: "12:15", Whole: true}, badRequest},
+		{"after the time of one", steppedBackups(20 * time.Minute).then(backup("D", 40)),
+			Request{At: "12:45", Whole: true}, "D 40"},
+	})
+}
+
 // A log has every change that can be from its period.
 func TestBoundsNearAStep(t *testing.T) {
 	for _, c := range []struct {
