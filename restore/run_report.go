@@ -250,7 +250,7 @@ func (x reporter) report(failure error) Report {
 	}
 	until, basis := p.lostUntil()
 	r.RPOBasis = basis
-	if r.Source.isTimed() {
+	if r.HasRPO() {
 		r.RPOSeconds = max(0, until.Sub(p.Source.Time).Seconds())
 	}
 	x.addTimes(&r)

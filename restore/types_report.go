@@ -62,6 +62,14 @@ type Report struct {
 	Times []StageTime `json:"-"`
 }
 
+// HasRPO reports whether the time of the source is known. No one knows what a cluster had that is replaced by an empty
+// one, nor when a revision was written that is older than the first backup, or that a wrong clock has dated ahead.
+func (r Report) HasRPO() bool {
+	const skew = time.Minute // between the clocks of two machines
+	isAhead := !r.Ended.IsZero() && r.Source.Time.After(r.Ended.Add(skew))
+	return r.Source.Kind != FromEmpty && !r.Source.Time.IsZero() && !isAhead
+}
+
 // MarshalJSON writes null as the RPO if the time of the source is unknown.
 func (r Report) MarshalJSON() ([]byte, error) {
 	type fields Report
@@ -69,7 +77,7 @@ func (r Report) MarshalJSON() ([]byte, error) {
 		fields
 		RPOSeconds *float64 `json:"rpo_seconds"`
 	}{fields: fields(r)}
-	if r.Source.isTimed() {
+	if r.HasRPO() {
 		out.RPOSeconds = &r.RPOSeconds
 	}
 	return json.Marshal(out)
@@ -85,10 +93,6 @@ type ReportSource struct {
 	Time     time.Time `json:"time"`
 	Note     string    `json:"note,omitempty"`
 }
-
-// isTimed reports whether the time of the source is known. No one knows what a cluster had that is replaced by an empty
-// one, nor when a revision was written that is older than the first backup.
-func (s ReportSource) isTimed() bool { return s.Kind != FromEmpty && !s.Time.IsZero() }
 
 // ReportGhost is a group of leased keys that were removed.
 type ReportGhost struct {

@@ -166,7 +166,7 @@ func (w reportWriter) times() {
 	if !w.isProven() || w.Kind == restore.PlanReplace {
 		return
 	}
-	if !w.Source.Time.IsZero() && w.Source.Kind != restore.FromEmpty {
+	if w.HasRPO() {
 		w.line("  RPO      %s (%s)", cli.FormatSeconds(w.RPOSeconds), w.RPOBasis)
 	}
 	writable := ""
