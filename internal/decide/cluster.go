@@ -110,8 +110,8 @@ func (f Facts) describeHealthy(r Request) Objection {
 		Risk: "everything written since the backup would be lost, and clients would be interrupted",
 	}
 	if f.servesSource() {
-		found.Risk = fmt.Sprintf("clients would be interrupted, and no key would change: the cluster is at revision %d "+
-			"already", c.Revision)
+		found.Risk = fmt.Sprintf("clients would be interrupted, and no key would change unless it is written "+
+			"meanwhile: the cluster is at revision %d already", c.Revision)
 	}
 	switch {
 	case s == nil:
