@@ -2,6 +2,7 @@ package restore
 
 import (
 	"encoding/json"
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -80,7 +81,7 @@ func TestStoredPlanKeepsCodes(t *testing.T) {
 
 func TestHigherFormatIsRefused(t *testing.T) {
 	_, err := new(call).fit(Plan{Format: planFormat + 1})
-	if err == nil || !strings.Contains(err.Error(), "newer requorum (format 14)") {
+	if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("newer requorum (format %d)", planFormat+1)) {
 		t.Errorf("got %v, want the advice to continue with the newer version", err)
 	}
 }
