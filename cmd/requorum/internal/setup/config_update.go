@@ -68,7 +68,7 @@ func updateConfig(ctx context.Context, t *wiring.Target, f updateFlags) error {
 		return err
 	}
 	update, err := setup.FindUpdate(ctx, old, setup.UpdateOptions{
-		Cluster: t.Cluster, Connect: t.Choosing(f.endpoints).DialTo, Hosts: t.SSH, User: wiring.Username(),
+		Cluster: t.Cluster, Connect: wiring.Choosing(t, f.endpoints).DialTo, Hosts: t.SSH, User: wiring.Username(),
 		Endpoints: f.endpoints, OtherCluster: f.otherCluster, Forget: f.forget, Holds: readHolds(ctx, t),
 		HasEndpoints: slices.Contains(t.Config.Positions(), t.Key("endpoints")),
 	})

@@ -104,7 +104,7 @@ func findNewStores(cfg *config.Config, urls []string) []string {
 // askOrigin describes the cluster at some endpoints or, if they are nil, at the configured ones. Without a response,
 // the result has no cluster id.
 func askOrigin(ctx context.Context, t *wiring.Target, endpoints []string) catalog.Manifest {
-	client, err := t.Choosing(endpoints).DialTo(endpoints)
+	client, err := wiring.Choosing(t, endpoints).DialTo(endpoints)
 	if err != nil {
 		return catalog.Manifest{}
 	}

@@ -53,7 +53,7 @@ func HostlessOptions(ctx context.Context, t *Target, f RestoreFlags) (o datadir.
 		return o, cli.Usage("--as %s is no name: use letters, digits, - and _", setting.Quote(f.As))
 	}
 
-	own, cl := *t.Choosing(t.memberURLs()), *t.Cluster
+	own, cl := *Choosing(t, memberURLs(t.Cluster)), *t.Cluster
 	own.Cluster = &cl
 	cl.Members, cl.ControlPlane, cl.StatefulSet = nil, nil, nil
 	if o.Options, err = own.restoreOptions(ctx, f); err != nil {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/internal/setup"
@@ -16,15 +17,15 @@ import (
 // This file tells package etcd which addresses the user has chosen, because only these allow a password over http.
 
 // Choosing returns the same target, for a user who has also typed these endpoints.
-func (t *Target) Choosing(endpoints []string) *Target {
+func Choosing(t *Target, endpoints []string) *Target {
 	own := *t
 	own.alsoChosen = slices.Concat(t.alsoChosen, endpoints)
 	return &own
 }
 
 // memberURLs returns the client URLs of the configured members.
-func (t *Target) memberURLs() (urls []string) {
-	for _, m := range t.Cluster.Members {
+func memberURLs(cl *config.Cluster) (urls []string) {
+	for _, m := range cl.Members {
 		urls = append(urls, string(m.ClientURL))
 	}
 	return urls
@@ -32,8 +33,8 @@ func (t *Target) memberURLs() (urls []string) {
 
 // protectPassword sets where the password of o may go. The user has chosen no address in a configuration that repair
 // has written, so its members are reached through their SSH logins.
-func (t *Target) protectPassword(o *etcd.Options) {
-	written := slices.Concat(setting.Texts(t.Cluster.Endpoints), t.memberURLs())
+func protectPassword(t *Target, o *etcd.Options) {
+	written := slices.Concat(setting.Texts(t.Cluster.Endpoints), memberURLs(t.Cluster))
 	o.Chosen = append([]string{}, t.alsoChosen...) // nil would stand for any later endpoints
 	if o.Username == "" || !setup.IsWrittenForRepair(t.Config.File) {
 		o.Chosen = append(o.Chosen, written...)

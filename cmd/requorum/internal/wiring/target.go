@@ -215,7 +215,7 @@ func (t *Target) Dial() (*etcd.Client, error) {
 	return t.DialTo(nil)
 }
 
-// DialTo is like Dial, with other endpoints. If the user has typed them, call [Target.Choosing] first.
+// DialTo is like Dial, with other endpoints. If the user has typed them, call [Choosing] first.
 func (t *Target) DialTo(endpoints []string) (*etcd.Client, error) {
 	o, err := t.Connection(t.Cluster.Connection)
 	if err != nil {
@@ -260,7 +260,7 @@ func (t *Target) Connection(c config.Connection) (etcd.Options, error) {
 		return o, err
 	}
 	o.Username, o.Password = username, password.Reveal()
-	t.protectPassword(&o)
+	protectPassword(t, &o)
 	return o, nil
 }
 
