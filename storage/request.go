@@ -11,6 +11,9 @@ type Request struct {
 	Version      string // see [WithVersion]
 	Lock         bool   // see [WithLock]
 	UniformNames bool   // see [WithUniformNames]
+	// Folders lets List yield one object for all that are in a folder directly below its prefix. The key of this object
+	// is the folder, with a slash at its end. See [ListFolder].
+	Folders bool
 
 	isUrgent       bool
 	hasOtherStores bool // that can serve instead

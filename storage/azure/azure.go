@@ -79,14 +79,20 @@ func (r stream) Read(p []byte) (int, error) {
 func (s *store) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
 		var held []storage.Object
-		for page, err := range s.listPages(ctx, prefix, after) {
+		list := s.listPages
+		if storage.RequestOf(ctx).Folders {
+			list = s.listFolderPages
+		}
+		for page, err := range list(ctx, prefix, after) {
 			if err != nil {
 				yield(storage.Object{}, s.wrapError(ctx, "list", prefix, err))
 				return
 			}
 			for _, b := range value(page.Segment).BlobItems {
 				key, p := strings.ReplaceAll(value(b.Name), backslash, `\`), value(b.Properties)
-				if key > after && storage.CheckKey(key) == nil && metadata(b.Metadata, "hdi_isfolder") != "true" {
+				isKey := storage.CheckKey(key) == nil ||
+					b.Properties == nil && storage.CheckKey(strings.TrimSuffix(key, "/")) == nil
+				if key > after && isKey && metadata(b.Metadata, "hdi_isfolder") != "true" {
 					held = append(held, storage.Object{Key: key, Size: value(p.ContentLength), Modified: value(p.LastModified)})
 				}
 			}
@@ -125,6 +131,27 @@ func (s *store) listPages(ctx context.Context, prefix, after string) iter.Seq2[c
 				return
 			default:
 				o.Marker, o.MaxResults = page.NextMarker, nil
+			}
+		}
+	}
+}
+
+// listFolderPages is listPages with a delimiter. A folder comes as a blob without properties.
+func (s *store) listFolderPages(ctx context.Context, prefix, _ string) iter.Seq2[container.ListBlobsFlatResponse,
+	error] {
+	return func(yield func(container.ListBlobsFlatResponse, error) bool) {
+		pager := s.client.NewListBlobsHierarchyPager("/", &container.ListBlobsHierarchyOptions{
+			Prefix: new(blobName(prefix)), Include: container.ListBlobsInclude{Metadata: true}})
+		for pager.More() {
+			page, err := ask(ctx, pager.NextPage)
+			var flat container.ListBlobsFlatResponse
+			flat.NextMarker = page.NextMarker
+			flat.Segment = &container.BlobFlatListSegment{BlobItems: value(page.Segment).BlobItems}
+			for _, folder := range value(page.Segment).BlobPrefixes {
+				flat.Segment.BlobItems = append(flat.Segment.BlobItems, &container.BlobItem{Name: folder.Name})
+			}
+			if !yield(flat, err) || err != nil {
+				return
 			}
 		}
 	}

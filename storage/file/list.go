@@ -21,7 +21,7 @@ import (
 // mark or a hold does not seem to be missing.
 func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
-		w := walk{s: s, prefix: prefix, after: after, yield: yield}
+		w := walk{s: s, prefix: prefix, after: after, yield: yield, folders: storage.RequestOf(ctx).Folders}
 		if err := w.root(ctx); err != nil && !errors.Is(err, errStop) {
 			yield(storage.Object{}, s.wrapError(ctx, "list", prefix, err))
 		}
@@ -58,6 +58,7 @@ type walk struct {
 	s             *Store
 	prefix, after string
 	yield         func(storage.Object, error) bool
+	folders       bool // see [storage.Request]
 }
 
 // root walks the store.
@@ -103,7 +104,7 @@ func (w *walk) dir(ctx context.Context, head string) error {
 			holds := strings.HasPrefix(name, w.prefix) || strings.HasPrefix(w.prefix, name)
 			past := w.after >= name && !strings.HasPrefix(w.after, name)
 			if holds && !past {
-				if err := w.dir(ctx, name); err != nil {
+				if err := w.enter(ctx, name); err != nil {
 					return err
 				}
 			}
@@ -122,6 +123,22 @@ func (w *walk) dir(ctx context.Context, head string) error {
 		if !w.yield(storage.Object{Key: name, Size: info.Size(), Modified: info.ModTime()}, nil) {
 			return errStop
 		}
+	}
+	return nil
+}
+
+// enter walks a subdirectory. In a listing of folders, it yields only its name, unless it has no object.
+func (w *walk) enter(ctx context.Context, head string) error {
+	if !w.folders || len(head) <= len(w.prefix) {
+		return w.dir(ctx, head)
+	}
+
+	untilFirst := walk{s: w.s, prefix: head, yield: func(storage.Object, error) bool { return false }}
+	if err := untilFirst.dir(ctx, head); !errors.Is(err, errStop) {
+		return err
+	}
+	if head > w.after && !w.yield(storage.Object{Key: head}, nil) {
+		return errStop
 	}
 	return nil
 }

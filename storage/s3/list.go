@@ -77,6 +77,13 @@ func (s *Store) listUnsorted(ctx context.Context, prefix, after string) iter.Seq
 					return
 				}
 			}
+			for _, f := range p.folders {
+				key := decodeKey(f.Prefix, p.encoding)
+				isValid := storage.CheckKey(strings.TrimSuffix(key, "/")) == nil
+				if isValid && key > after && strings.HasPrefix(key, prefix) && !yield(storage.Object{Key: key}, nil) {
+					return
+				}
+			}
 		}
 	}
 }
@@ -131,7 +138,7 @@ func (s *Store) listObjects(ctx context.Context, in *s3.ListObjectsV2Input, opti
 	if err != nil {
 		return nil, err
 	}
-	hasFields := out.IsTruncated != nil || out.KeyCount != nil || len(out.Contents) > 0
+	hasFields := out.IsTruncated != nil || out.KeyCount != nil || len(out.Contents)+len(out.CommonPrefixes) > 0
 	return out, s.checkListing(out.Name, hasFields, out.ResultMetadata)
 }
 
@@ -145,14 +152,23 @@ func (s *Store) listOne(ctx context.Context, options ...func(*s3.Options)) (*s3.
 // A page is one response of a listing, in either version of the protocol.
 type page struct {
 	objects  []types.Object
+	folders  []types.CommonPrefix
 	encoding types.EncodingType
+}
+
+// delimiterOf returns the delimiter for a listing of folders, and nil for any other.
+func delimiterOf(ctx context.Context) *string {
+	if storage.RequestOf(ctx).Folders {
+		return new("/")
+	}
+	return nil
 }
 
 // listPages yields pages that contain at least the wanted keys.
 func (s *Store) listPages(ctx context.Context, prefix, after string) iter.Seq2[page, error] {
 	return func(yield func(page, error) bool) {
 		folder := prefix[:strings.LastIndexByte(prefix, '/')+1]
-		in := &s3.ListObjectsV2Input{Bucket: &s.o.Bucket, Prefix: &prefix,
+		in := &s3.ListObjectsV2Input{Bucket: &s.o.Bucket, Prefix: &prefix, Delimiter: delimiterOf(ctx),
 			EncodingType: types.EncodingTypeUrl} // XML cannot contain every key
 		in.StartAfter = stringOrNil(storage.ListingStart(ctx, prefix, after))
 		for {
@@ -167,7 +183,7 @@ func (s *Store) listPages(ctx context.Context, prefix, after string) iter.Seq2[p
 			case isFirst && aws.ToBool(out.IsTruncated) && aws.ToString(out.NextContinuationToken) == "":
 				s.listPagesV1(ctx, in.Prefix, in.StartAfter)(yield)
 				return
-			case !yield(page{out.Contents, out.EncodingType}, nil) || !aws.ToBool(out.IsTruncated):
+			case !yield(page{out.Contents, out.CommonPrefixes, out.EncodingType}, nil) || !aws.ToBool(out.IsTruncated):
 				return
 			case slices.Contains([]string{"", aws.ToString(in.ContinuationToken)}, aws.ToString(out.NextContinuationToken)):
 				yield(page{}, errNoNextPage)
@@ -182,7 +198,8 @@ func (s *Store) listPages(ctx context.Context, prefix, after string) iter.Seq2[p
 // listPagesV1 is listPages for a server that responds to ListObjectsV2 as to version 1, which pages by markers.
 func (s *Store) listPagesV1(ctx context.Context, prefix, marker *string) iter.Seq2[page, error] {
 	return func(yield func(page, error) bool) {
-		in := &s3.ListObjectsInput{Bucket: &s.o.Bucket, Prefix: prefix, Marker: marker, EncodingType: types.EncodingTypeUrl}
+		in := &s3.ListObjectsInput{Bucket: &s.o.Bucket, Prefix: prefix, Marker: marker, Delimiter: delimiterOf(ctx),
+			EncodingType: types.EncodingTypeUrl}
 		for {
 			out, err := s.client.ListObjects(ctx, in)
 			if err == nil {
@@ -192,7 +209,7 @@ func (s *Store) listPagesV1(ctx context.Context, prefix, marker *string) iter.Se
 				yield(page{}, err)
 				return
 			}
-			if !yield(page{out.Contents, out.EncodingType}, nil) || !aws.ToBool(out.IsTruncated) {
+			if !yield(page{out.Contents, out.CommonPrefixes, out.EncodingType}, nil) || !aws.ToBool(out.IsTruncated) {
 				return
 			}
 

@@ -34,6 +34,7 @@ func Run(t *testing.T, open func(t *testing.T) storage.Store) {
 		{"Missing", testMissing},
 		{"Keys", testKeys},
 		{"ListOrder", testListOrder},
+		{"ListFolder", testListFolder},
 		{"ListMany", testListMany},
 		{"ListStops", testListStops},
 		{"Exists", testExists},
@@ -242,6 +243,26 @@ func testListOrder(t *testing.T, s storage.Store) {
 			if got := Keys(t, s, prefix, after); !slices.Equal(got, want) {
 				t.Errorf("list %q after %q: got %q, want %q", prefix, after, got, want)
 			}
+		}
+	}
+}
+
+func testListFolder(t *testing.T, s storage.Store) {
+	for _, key := range []string{"a-b", "a/b", "a/c/d", "a/c/e/f", "a/c-d", "a0", "c.d/e", "é f/x"} {
+		Put(t, s, key, []byte(key))
+	}
+	for folder, want := range map[string][]string{
+		"": {"a-b", "a/", "a0", "c.d/", "é f/"}, "a/": {"b", "c-d", "c/"}, "a/c/": {"d", "e/"}, "z/": nil,
+	} {
+		var got []string
+		for name, err := range storage.ListFolder(t.Context(), s, folder) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			got = append(got, name)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("folder %q: got %q, want %q", folder, got, want)
 		}
 	}
 }
