@@ -21,7 +21,6 @@ import (
 	"github.com/requorum/requorum/agents/patroni"
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/embedded"
 	"github.com/requorum/requorum/internal/etcd"
@@ -30,7 +29,6 @@ import (
 	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/datadir"
-	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/file"
 	"github.com/requorum/requorum/storage/memory"
 	"github.com/requorum/requorum/storage/repository"
@@ -49,10 +47,7 @@ func RunChild() {
 //
 // The error is [repository.ErrPlainText] if the first backup in a bucket, or one after an encrypted backup, would be
 // plain text: set Recipients or Unencrypted in [repository.Options].
-//
-// One etcd has one name in a store. The first backup of a cluster is a [restore.Refusal] if a configuration backs up
-// the same etcd there, or if the cluster is called default and the store has others. The other errors are those of
-// [backup.Take].
+// The other errors are those of [backup.Take].
 func Backup(ctx context.Context, repo *repository.Repository, config clientv3.Config, spoolDir string) (
 	backup.Result, error,
 ) {
@@ -77,44 +72,14 @@ func Backup(ctx context.Context, repo *repository.Repository, config clientv3.Co
 	}
 	defer client.Close()
 	client.Follow(ctx)
-	if err := refuseSecondName(ctx, repo, client); err != nil {
-		return backup.Result{}, err
-	}
 
-	host, _ := os.Hostname() // it only helps to recognize this etcd under another name
+	host, _ := os.Hostname() // a backup does not need it
 	allScopes := new(patroni.Config).Unconfigured(nil, nil)
 	return backup.Take(ctx, backup.TakeOptions{
 		Cluster: repo.Cluster(), Client: client, Repository: repo, Host: host,
 		Spool:  backup.Spool{Dir: spoolDir, AllowMemory: true},
 		Agents: backup.AgentFacts([]agents.Configured{allScopes}, agents.Options{OpenPaused: true}),
 	})
-}
-
-func placeOf(repo *repository.Repository) setup.Place {
-	o := repo.Options()
-	return setup.Place{Stores: o.Stores, Path: cmp.Or(o.Path, o.Cluster)}
-}
-
-// refuseSecondName refuses where the command would refuse, and where it would continue another name, because the caller
-// would not find such a backup in its repository.
-func refuseSecondName(ctx context.Context, repo *repository.Repository, client *etcd.Client) error {
-	place := placeOf(repo)
-	askOrigin := func(ctx context.Context) (catalog.Manifest, error) { return setup.AskOrigin(ctx, client) }
-	path, err := place.ChoosePath(ctx, place.Path != config.DefaultCluster, askOrigin)
-
-	refusal := agents.Refusal{Risk: setup.RiskOfTwoNames}
-	switch taken, isTaken := errors.AsType[*setup.NameError](err); {
-	case isTaken && taken.IsConfigured:
-		refusal.What = taken.Error()
-		return refusal.Offering(message.After("leave the backups to that configuration, or use another store"))
-	case isTaken:
-		refusal.What = taken.Error()
-	case err != nil || path == place.Path:
-		return err
-	default:
-		refusal.What = "the store has this etcd as cluster " + path
-	}
-	return refusal.Offering(message.After("set Cluster in repository.Options"))
 }
 
 // forWriting is [repository.Repository.ForWriting] for the stores of a program. A store of an unknown type counts as a
@@ -163,8 +128,8 @@ type RestoreOptions struct {
 // what it has restored. It only reads the repository, and neither stops nor starts etcd.
 //
 // The error is a [restore.Refusal] if data could be lost, as when the old member answers, the directory has data, or
-// the store has later writes of the same etcd under another name. If that is unknown, the plan has a note. A backup of
-// several members, or with Patroni, needs As or the command, because a person must answer questions.
+// the other one of the clusters default and etcd has later writes of the same etcd. If that is unknown, the plan has a
+// note. A backup of several members, or with Patroni, needs As or the command, because a person must answer questions.
 func RestoreDataDir(ctx context.Context, repo *repository.Repository, o RestoreOptions) (restore.Plan, error) {
 	if err := checkCall(repo, o.SpoolDir); err != nil {
 		return restore.Plan{}, err
@@ -198,21 +163,19 @@ func RestoreDataDir(ctx context.Context, repo *repository.Repository, o RestoreO
 	return result.Plan, err
 }
 
-// refuseLaterWrites refuses a plan that lacks writes which another name has. notes are what the command warns of.
+// refuseLaterWrites refuses a plan that lacks writes which the other usual name has. notes are what the command warns
+// of.
 func refuseLaterWrites(ctx context.Context, repo *repository.Repository, plan restore.Plan) (notes []string, _ error) {
-	later, err := placeOf(repo).FindLaterWrites(ctx, plan)
+	o := repo.Options()
+	later, err := setup.Place{Stores: o.Stores, Path: cmp.Or(o.Path, o.Cluster)}.FindLaterWrites(ctx, plan)
 	if err != nil {
 		notes = append(notes, err.Error())
 	}
-
-	switch {
-	case later == nil:
+	if later == nil || later.NamesRevision {
 		return notes, nil
-	case later.Match != setup.Same || later.NamesRevision:
-		return append(notes, later.String()), nil
 	}
-	return notes, agents.Refusal{What: later.String(), Risk: "these writes are lost"}.Offering(
-		message.After("restore cluster "+later.Path), message.After("set At to "+later.OwnRef))
+	return notes, agents.Refusal{What: later.String(), Risk: "if that is this etcd, these writes are lost"}.Offering(
+		message.After("set At to "+later.OwnRef), message.After("restore cluster "+later.Path))
 }
 
 // withSigners returns a repository that also requires the signature of one of these public keys.

@@ -101,21 +101,17 @@ func TestIdentityImpliesRecipient(t *testing.T) {
 	}
 }
 
-// A job with plain backups stops once the same etcd has a newer, encrypted backup under any name.
+// A job with plain backups stops once its name has a newer, encrypted backup. Other names do not count.
 func TestNoPlainTextAfterEncryptedBackup(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
-	other := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
 	s.run(s.writerArgs("backup old", "store")...).Exits(t, command.ExitOK)
 	s.backup()
 
-	s.run(s.writerArgs("backup old", "store")...).Exits(t, command.ExitRefused, "--unencrypted")
-	s.run(s.writerArgs("backup new", "store")...).Exits(t, command.ExitRefused)
+	s.run(s.writerArgs("backup dcs", "store")...).Exits(t, command.ExitRefused, "--unencrypted")
 	if n := s.countFiles("store/*/snapshots/*/*/db.zst"); n != 1 {
 		t.Errorf("the store has %d plain backups", n)
 	}
-	other.run(other.writerArgs("backup other", s.storeDir())...).Exits(t, command.ExitOK)
-	s.run(s.writerArgs("backup old --unencrypted", "store")...).Exits(t, command.ExitOK)
 	s.run(s.writerArgs("backup old", "store")...).Exits(t, command.ExitOK)
 
 	// A copy leaves the earlier plain backups out.

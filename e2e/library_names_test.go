@@ -14,8 +14,8 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// A program begins no second name for an etcd, keeps the name that it has, and restores no outdated one.
-func TestGoPackageKeepsOneName(t *testing.T) {
+// For a program too, a name is a cluster, and only default and etcd are a pair.
+func TestGoPackageKeepsToItsName(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, plain: true})
 	store, err := file.New(file.Options{Dir: s.storeDir()})
@@ -30,25 +30,27 @@ func TestGoPackageKeepsOneName(t *testing.T) {
 		_, err := requorum.Backup(t.Context(), open(name), clientv3.Config{Endpoints: s.endpoints}, s.spool)
 		return err
 	}
-	expectRefusal := func(what string, err error) {
-		if !errors.As(err, new(restore.Refusal)) {
-			t.Errorf("%s: got %v, want a refusal", what, err)
-		}
+	for _, name := range []string{"other", "default", "etcd"} {
+		proofMust(t, backUp(name))
 	}
-
-	proofMust(t, backUp("old"))
-	expectRefusal("default beside the same etcd", backUp("default"))
-	s.backup()
-	expectRefusal("a new name beside a configuration", backUp("new"))
 	s.put(1, 3)
-	proofMust(t, backUp("old"))
+	proofMust(t, backUp("default"))
 
 	s.lose()
-	o := requorum.RestoreOptions{DataDir: filepath.Join(s.dir, "restored"), SpoolDir: s.spool}
-	_, err = requorum.RestoreDataDir(t.Context(), open("dcs"), o)
-	expectRefusal("a restore of the outdated name", err)
-	plan, err := requorum.RestoreDataDir(t.Context(), open("old"), o)
-	if err != nil || plan.Prepared.Keys != 3 {
-		t.Errorf("a restore of the newer name: %+v, %v; want 3 keys", plan.Prepared, err)
+	restoreKeys := func(name string) (int64, error) {
+		o := requorum.RestoreOptions{DataDir: filepath.Join(s.dir, "restored-"+name), SpoolDir: s.spool}
+		plan, err := requorum.RestoreDataDir(t.Context(), open(name), o)
+		if err != nil {
+			return 0, err
+		}
+		return plan.Prepared.Keys, nil
+	}
+	if _, err := restoreKeys("etcd"); !errors.As(err, new(restore.Refusal)) {
+		t.Errorf("a restore of the outdated name of the pair: got %v, want a refusal", err)
+	}
+	for name, want := range map[string]int64{"default": 3, "other": 0} {
+		if got, err := restoreKeys(name); err != nil || got != want {
+			t.Errorf("a restore of %s: %d keys, %v; want %d", name, got, err, want)
+		}
 	}
 }

@@ -376,7 +376,7 @@ func TestUndoNamesTheConfigurationOfAVariable(t *testing.T) {
 	inPrivate(t, earlierSetUp(t)+`
 etcdctl del deleted; mkdir far; cd far
 REQUORUM_CONFIG=../requorum.yaml \
-	script -qec 'stty cols 80; requorum restore-keys dcs deleted --yes' /dev/null </dev/null | tr -d '\r' >shown
+	script -qec 'stty cols 80; requorum restore-keys etcd deleted --yes' /dev/null </dev/null | tr -d '\r' >shown
 echo restored $(values); eval $(grep -e --undo shown); echo undone $(values)`).
 		Exits(t, command.ExitOK, "restored values: before before.", "undone values: before.")
 }

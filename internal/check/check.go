@@ -35,8 +35,6 @@ type Target struct {
 	SwitchedOff   []string // the settings that a recovery has switched off
 	AwaitedFiles  []string // the secret files of alerts and heartbeats that are missing since a recovery
 	HasOneService bool     // the configuration has no election among several
-	// FindOtherJobs returns the other names under which this etcd was stored since its last backup. It can be nil.
-	FindOtherJobs func(context.Context) []string
 
 	// Configuration has the configured members, and connects to endpoints.
 	history.ConfiguredCluster

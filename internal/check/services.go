@@ -3,7 +3,6 @@ package check
 import (
 	"context"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -98,24 +97,8 @@ func (t Target) checkService(ctx context.Context, c *Result) {
 		return
 	}
 
-	if t.FindOtherJobs != nil {
-		t.checkOtherJobs(ctx, c)
-	}
 	if t.HasOneService {
 		t.checkRivals(ctx, c)
-	}
-}
-
-// otherJobsTimeout keeps a store with many clusters from delaying a monitoring system.
-const otherJobsTimeout = 5 * time.Second
-
-// checkOtherJobs warns of jobs that store the same etcd under other names.
-func (t Target) checkOtherJobs(ctx context.Context, c *Result) {
-	ctx, cancel := context.WithTimeout(ctx, otherJobsTimeout)
-	defer cancel()
-	for _, name := range t.FindOtherJobs(ctx) {
-		c.warn(twoServices, "a call without this configuration has backed up the same etcd, as cluster "+strconv.Quote(name),
-			message.Run("backup", t.Name).After(`stop any cron job or service that runs requorum with --store`))
 	}
 }
 

@@ -43,7 +43,6 @@ type Cluster struct {
 	// localUser is the user of this machine whose SSH keys were needed, or "".
 	localUser string
 
-	origin       catalog.Manifest         // see AskOrigin; empty if etcd is down
 	distribution *kube.DistributionServer // that restores the cluster, or nil
 }
 
@@ -282,7 +281,6 @@ func (c *Cluster) ask(ctx context.Context, cfg *config.Config, servers []local.S
 		}
 	}
 	slices.SortFunc(c.members, func(a, b foundMember) int { return strings.Compare(a.Name, b.Name) })
-	c.origin = originOf(client, id, members)
 	if c.reached.StatefulSet == nil {
 		c.findReachable(ctx, client, id, len(cfg.Sorted()[0].Members) > 0)
 	}

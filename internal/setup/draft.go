@@ -184,6 +184,12 @@ func (d Draft) askedEndpoints() (all []string) {
 	return all
 }
 
+// HasEndpointOf reports whether the cluster was found at an endpoint of a configured cluster.
+func (d Draft) HasEndpointOf(cl *config.Cluster) bool {
+	isConfigured := func(e string) bool { return findURL(setting.Texts(cl.Endpoints), e) != "" }
+	return slices.ContainsFunc(slices.Concat(d.Endpoints, d.askedEndpoints()), isConfigured)
+}
+
 // allEndpoints returns the endpoints that were asked, and those of the other members.
 func (d Draft) allEndpoints() []string {
 	all := slices.DeleteFunc(slices.Clone(d.Endpoints), network.IsUnspecifiedURL)

@@ -1,13 +1,11 @@
 package setup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"regexp"
 	"slices"
 
 	"github.com/requorum/requorum/agents"
@@ -16,7 +14,6 @@ import (
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -120,70 +117,4 @@ func usesStore(cfg *config.Config, st *config.Store, path string) bool {
 			return isInside && own == cl.Path
 		})
 	})
-}
-
-// StoredPaths returns the paths of all clusters in the stores of a cluster. With an error, there can be more.
-func StoredPaths(ctx context.Context, cfg *config.Config, cl *config.Cluster) (paths []string, unlisted error) {
-	var stores []storage.Store
-	for _, name := range cl.Stores {
-		if s, err := cfg.Stores[name].OpenRetrying(ctx); err != nil {
-			unlisted = errors.Join(unlisted, err)
-		} else {
-			stores = append(stores, s)
-		}
-	}
-
-	paths, err := pathsIn(ctx, stores...)
-	return paths, errors.Join(unlisted, err)
-}
-
-// pathsIn is [StoredPaths] for stores that are open.
-func pathsIn(ctx context.Context, stores ...storage.Store) (paths []string, unlisted error) {
-	for _, s := range stores {
-		found, err := listPaths(ctx, s)
-		paths, unlisted = append(paths, found...), errors.Join(unlisted, err)
-	}
-
-	slices.Sort(paths)
-	return slices.Compact(paths), unlisted
-}
-
-// earlyObject matches the objects of a cluster that come first in a listing. Its group is the cluster's path.
-var earlyObject = regexp.MustCompile(`^(.+?)/(?:changes/[^/]+/\d+-\d+-|drills/\d{8}T|lines/)`)
-
-// Limits of the search in a store, which can be a large bucket of other programs.
-const (
-	maxPaths   = 1000
-	maxForeign = 1000 // objects in a row
-)
-
-// ErrLargeStore means that the search for clusters has ended at one of its limits.
-var ErrLargeStore = errors.New("the store has too many other objects to find all clusters")
-
-// listPaths returns the paths of all clusters in a store.
-func listPaths(ctx context.Context, s storage.Store) (paths []string, _ error) {
-	after := ""
-	for range maxPaths {
-		path, err := findNextPath(ctx, s, after)
-		if path == "" {
-			return paths, err
-		}
-		paths, after = append(paths, path), path+"0" // beyond what else it has: 0 follows /
-	}
-	return paths, ErrLargeStore
-}
-
-// findNextPath returns the path of the first cluster after a key, or "".
-func findNextPath(ctx context.Context, s storage.Store, after string) (string, error) {
-	foreign := 0
-	for o, err := range s.List(ctx, "", after) {
-		if err != nil || foreign == maxForeign {
-			return "", cmp.Or(err, ErrLargeStore)
-		}
-		if found := earlyObject.FindStringSubmatch(o.Key); found != nil {
-			return found[1], nil
-		}
-		foreign++
-	}
-	return "", nil
 }

@@ -18,7 +18,7 @@ import (
 // ErrPlainText means that a writer has no recipients, and may not store plain text without [Options.Unencrypted].
 var ErrPlainText = errors.New("nothing is stored unencrypted")
 
-// An EncryptedFinder returns an encrypted backup of the same etcd that stores have under another name, and that
+// An EncryptedFinder returns an encrypted backup of the same etcd that stores have under its other usual name, and that
 // follows the newest backup of own. It returns nil if it finds none. newest is the zero value if own has no backup.
 type EncryptedFinder func(ctx context.Context, own *Repository, stores []Named,
 	newest catalog.Snapshot) *catalog.Manifest

@@ -67,7 +67,7 @@ func runBackup(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, na
 	if err != nil {
 		return err
 	}
-	if err := wiring.ChooseName(ctx, t, name); err != nil {
+	if err := wiring.RequireWriterName(ctx, t, name); err != nil {
 		return err
 	}
 	ctx = t.WaitWhileBusy(ctx)

@@ -63,6 +63,9 @@ func runImport(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, n
 		fmt.Fprintf(env.Out, "%s is good: revision %d, %s\n", path, report.Revision, catalog.Count(report.Keys, "key"))
 		return nil
 	}
+	if err := wiring.RequireWriterName(ctx, t, name); err != nil {
+		return err
+	}
 	if o.Repository, err = wiring.ForWriting(ctx, t, o.Repository); err != nil {
 		return err
 	}

@@ -125,12 +125,6 @@ func gatherCheck(ctx context.Context, t *wiring.Target, wait time.Duration) (*ch
 	wiring.DetectCapture(ctx, t)
 	target := t.CheckTarget()
 	target.Preview = preview
-	if !t.IsByFlags() {
-		target.FindOtherJobs = func(ctx context.Context) []string {
-			_, active, _ := wiring.FindOtherNames(ctx, t) // a restore searches again, and reports a search that fails
-			return active
-		}
-	}
 	return check.Run(ctx, target, wait)
 }
 

@@ -92,8 +92,8 @@ func awaitStores(ctx context.Context, t *wiring.Target, name string, owner *back
 	}
 }
 
-// openStores chooses the name of the cluster, and returns its repository, also with the recipients of new backups. One
-// store that responds is enough, because each job asks the others again.
+// openStores returns the repository of the cluster, also with the recipients of new backups. One store that responds is
+// enough, because each job asks the others again.
 func openStores(ctx context.Context, t *wiring.Target, name string, owner *backup.RetentionOwner) (
 	repo, writer *repository.Repository, err error,
 ) {
@@ -105,10 +105,7 @@ func openStores(ctx context.Context, t *wiring.Target, name string, owner *backu
 		return nil, nil, err
 	}
 
-	if err := wiring.AwaitName(ctx, t, name); err != nil {
-		return nil, nil, err
-	}
-	if repo, err = t.Repository(ctx); err != nil { // the name may have changed
+	if err := wiring.RequireWriterName(ctx, t, name); err != nil {
 		return nil, nil, err
 	}
 	err = wiring.RefuseUnlessAdopted(ctx, t, repo, owner)

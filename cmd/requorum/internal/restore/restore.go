@@ -21,7 +21,7 @@ import (
 )
 
 func NewRestoreCommand(env *wiring.Env) *cobra.Command {
-	f := wiring.RestoreFlags{ChecksOtherNames: true}
+	f := wiring.RestoreFlags{ChecksLaterWrites: true}
 	var local hostlessFlags
 	cmd := &cobra.Command{
 		Use:   "restore [CLUSTER] [ID]",

@@ -40,8 +40,8 @@ func NewInitCommand(env *wiring.Env) *cobra.Command {
 		Long: `Sets up backups: it writes requorum.yaml, checks it, and takes the first backup. It changes nothing in etcd.
 
 Run it on a machine with an etcd member, or give --endpoints. It finds the other members, and inspects them by SSH. It
-asks where to store backups, and whether to encrypt them. Without CLUSTER, it continues the backups that the store has
-of this etcd, or chooses a name.
+asks where to store backups, and whether to encrypt them. Without CLUSTER, the name is etcd. If the store has only other
+names, init asks whether one of them is this etcd.
 
 It creates two key files. requorum.key decrypts backups, if you encrypt them; a restore needs it. requorum-signing.key
 only signs new backups.
@@ -138,7 +138,7 @@ func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) err
 		return err
 	}
 	if !isNamed {
-		if name, err = chooseName(ctx, env, found, &f); err != nil {
+		if name, err = chooseName(ctx, env, &f); err != nil {
 			return err
 		}
 	}

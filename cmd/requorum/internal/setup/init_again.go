@@ -3,11 +3,13 @@ package setup
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/process"
 	"github.com/requorum/requorum/internal/setting"
@@ -34,9 +36,8 @@ func initAgain(ctx context.Context, env *wiring.Env, name string, f initFlags) e
 			"flag out", env.ConfigFile, flag)
 	}
 	if len(f.Endpoints) > 0 {
-		given, configured := askOrigin(ctx, t, f.Endpoints), askOrigin(ctx, t, nil)
-		areKnown := given.ClusterID != "" && configured.ClusterID != ""
-		if areKnown && setup.CompareOrigins(given, configured) == setup.OtherOrigin {
+		given, configured := askMembers(ctx, t, f.Endpoints), askMembers(ctx, t, nil)
+		if given != nil && configured != nil && !reflect.DeepEqual(given, configured) {
 			return cli.Usage("--endpoints lead to another cluster than %s: to add it, give it a name, as in init NAME",
 				cl.Name)
 		}
@@ -178,4 +179,16 @@ func (f *initFlags) findContradiction(cfg *config.Config, cl *config.Cluster) st
 		return "--username"
 	}
 	return ""
+}
+
+// askMembers returns the members of the cluster at some endpoints or, if they are nil, at the configured ones. Without
+// a response, it returns nil.
+func askMembers(ctx context.Context, t *wiring.Target, endpoints []string) []etcd.Member {
+	client, err := wiring.Choosing(t, endpoints).DialTo(endpoints)
+	if err != nil {
+		return nil
+	}
+	defer client.Close()
+	_, members, _ := client.CurrentMembers(ctx)
+	return members
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/setup"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
 // loadToExtend returns the configuration if it exists, and lacks the named cluster. Otherwise it returns nil.
@@ -38,13 +37,13 @@ func initAnother(ctx context.Context, env *wiring.Env, cfg *config.Config, name 
 	if err != nil {
 		return err
 	}
-	if found.Origin().ClusterID == "" {
+	d := found.Draft(f.ConfigFlags(name), wiring.Hostname())
+	if d.IsDead() {
 		return cli.Usage("%s has no cluster %s, and the etcd on this machine does not serve: to add it, start it first",
 			cfg.File, name)
 	}
 	for _, cl := range cfg.Sorted() {
-		configured := askOrigin(ctx, &wiring.Target{Env: env, Config: cfg, Cluster: cl}, nil)
-		if setup.CompareOrigins(configured, found.Origin()) != setup.OtherOrigin {
+		if d.HasEndpointOf(cl) {
 			return cli.Usage("%s has this etcd already, as %s: use that name, or give --endpoints of another cluster",
 				cfg.File, cl.Name)
 		}
@@ -56,7 +55,6 @@ func initAnother(ctx context.Context, env *wiring.Env, cfg *config.Config, name 
 		return err
 	}
 
-	d := found.Draft(f.ConfigFlags(name), wiring.Hostname())
 	d.IsForCron = f.cron
 	if err := d.FindMountedStores(ctx); err != nil {
 		return err
@@ -99,16 +97,4 @@ func findNewStores(cfg *config.Config, urls []string) []string {
 	configured := slices.Collect(maps.Keys(cfg.Stores))
 	isConfigured := func(url string) bool { return setup.FindStore(cfg, configured, url) != "" }
 	return slices.DeleteFunc(slices.Clone(urls), isConfigured)
-}
-
-// askOrigin describes the cluster at some endpoints or, if they are nil, at the configured ones. Without a response,
-// the result has no cluster id.
-func askOrigin(ctx context.Context, t *wiring.Target, endpoints []string) catalog.Manifest {
-	client, err := wiring.Choosing(t, endpoints).DialTo(endpoints)
-	if err != nil {
-		return catalog.Manifest{}
-	}
-	defer client.Close()
-	origin, _ := setup.AskOrigin(ctx, client)
-	return origin
 }

@@ -35,7 +35,6 @@ func firstBackup(ctx context.Context, env *wiring.Env, result initialized, f ini
 		return err
 	}
 	b.print(env, result.Cluster)
-	noteOtherNames(ctx, env, result.Cluster)
 	result.Backup, result.Service = b.ID, b.isByService
 	result.Changed = result.Changed || !b.isEarlier
 

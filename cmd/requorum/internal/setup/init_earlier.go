@@ -4,14 +4,15 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -27,7 +28,7 @@ func adviseEarlierJob(t *wiring.Target) string {
 }
 
 // chooseName returns the name for a cluster that the command line has not named. It can also set the path in f.
-func chooseName(ctx context.Context, env *wiring.Env, found *setup.Cluster, f *initFlags) (string, error) {
+func chooseName(ctx context.Context, env *wiring.Env, f *initFlags) (string, error) {
 	cfg, err := config.FromFlags(config.Flags{Cluster: config.FoundCluster, Stores: f.Stores})
 	if err != nil {
 		return "", err
@@ -37,14 +38,27 @@ func chooseName(ctx context.Context, env *wiring.Env, found *setup.Cluster, f *i
 		return "", err
 	}
 
-	path, err := place.ChoosePathForInit(ctx, found)
-	if err != nil {
-		return "", wiring.RefuseName(env, err)
+	names := place.ListChoices(ctx)
+	switch {
+	case len(names) == 0:
+		return config.FoundCluster, nil
+	case !cli.IsTerminal(env.In):
+		return "", wiring.RefuseNameless(env, names)
 	}
-	name := wiring.NameFor(path)
-	if name != path {
-		f.Path = path
+
+	question := "The store has backups of:\n"
+	for _, n := range names {
+		question += fmt.Sprintf("  %s: %s\n", message.SafeLine(n.Path), n.Describe(cli.Now()))
 	}
+	answer, err := env.Ask(ctx, question+"If one of them is this etcd, type its name. Otherwise type a new name: ")
+	if err != nil || config.IsName(answer) {
+		return answer, err
+	}
+	if !slices.ContainsFunc(names, func(n setup.StoredName) bool { return n.Path == answer }) {
+		return "", cli.Usage("nothing was written: %q is no name for a cluster: use letters, digits, - and _", answer)
+	}
+	name, _ := wiring.ArgumentsFor(answer)
+	f.Path = answer
 	return name, nil
 }
 
@@ -83,16 +97,4 @@ func protectAdopted(ctx context.Context, env *wiring.Env, name string) error {
 	env.PrintNote("found %s of this etcd. Retention deletes none of them until you run `%s` for each. %s",
 		catalog.Count(len(backups), "earlier backup"), t.Mention("keep", "--release", name, "ID"), adviseEarlierJob(t))
 	return nil
-}
-
-// noteOtherNames names the other clusters in the stores that have the same etcd, as after init with a new name.
-func noteOtherNames(ctx context.Context, env *wiring.Env, name string) {
-	t, err := env.Target(name)
-	if err != nil {
-		return
-	}
-	if others, _, _ := wiring.FindOtherNames(ctx, t); len(others) > 0 { // a restore searches again
-		env.PrintNote("The store also has backups of this etcd as cluster %s. %s", strings.Join(others, ", "),
-			adviseEarlierJob(t))
-	}
 }

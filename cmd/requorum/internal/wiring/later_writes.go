@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/config"
@@ -15,11 +14,10 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-// This file keeps a restore from losing later writes: those that another job has stored of the same etcd, and those in
-// a queue that this user cannot read.
+// This file keeps a restore from losing later writes: those under the other one of the names default and etcd, and
+// those in a queue that this user cannot read.
 
-// refuseLaterWrites is [restore.Options.CheckPlan]. It only warns of a cluster that is just alike, because many
-// installations from one template can share a store, and if the user has typed the revision.
+// refuseLaterWrites is [restore.Options.CheckPlan]. A user who has typed the revision has chosen it.
 func refuseLaterWrites(ctx context.Context, t *Target, plan restore.Plan) error {
 	place, err := OpenPlace(ctx, t)
 	if err != nil {
@@ -32,33 +30,22 @@ func refuseLaterWrites(ctx context.Context, t *Target, plan restore.Plan) error 
 		return context.Cause(ctx)
 	}
 	if plan.HasNoted(err) {
-		err = setup.ErrUnfinishedSearch
+		err = setup.ErrPartnerUnread
 	}
 	if err != nil {
 		warnAside(t, t.Shorten(progress.FailureNotef("%v", err).InOneLine()))
 	}
-	if later == nil {
+	if later == nil || later.NamesRevision && !t.IsRemedy {
 		return nil
 	}
 
-	useLater := offerLater(t, later.StoredState, plan)
-	if later.Match != setup.Same || later.NamesRevision && !t.IsRemedy {
-		text := fmt.Sprintf("%s. To restore the later state instead, run:\n  %s", later, useLater)
-		if useLater.Then != nil {
-			text += fmt.Sprintf("\n  %s\nThen delete %s, which is not encrypted.", useLater.Then, fileFor(later.StoredState))
-		}
-		warnAside(t, text)
-		return nil
-	}
-
-	choices := []message.Choice{
-		useLater.Keeping(fmt.Sprint("the writes up to revision ", later.Revision)),
-		message.Repeat(message.At(later.OwnRef)).Losing(message.WritesAfter(plan.Source.Revision)),
-	}
-	if later.ShrunkFrom > 0 {
-		slices.Reverse(choices)
-	}
-	return agents.Refusal{What: later.String(), Risk: "these writes are lost"}.Offering(choices...)
+	// The other name can be a twin of this etcd, so the command that stays within this name comes first.
+	return agents.Refusal{What: later.String(), Risk: "if that is this etcd, these writes are lost"}.Offering(
+		message.Repeat(message.At(later.OwnRef)).OnlyIf("cluster "+later.Path+" is another etcd").
+			Losing(message.WritesAfter(plan.Source.Revision)),
+		offerLater(t, later.StoredState, plan).OnlyIf("cluster "+later.Path+" is this etcd").
+			Keeping(fmt.Sprint("the writes up to revision ", later.Revision)),
+	)
 }
 
 // warnAside prints a warning between the progress bars, also with --quiet.
@@ -77,8 +64,8 @@ func warnOfClosedQueue(ctx context.Context, t *Target, place setup.Place, plan r
 		return
 	}
 
-	own, _ := place.ReadNewest(ctx, time.Time{}) // the plan reports a store that fails
-	if own.Backup.ID == plan.Source.ID && own.Backup.IsFromConfiguration() && own.Backup.Host == Hostname() {
+	latest, _ := place.ReadLatest(ctx) // the plan reports a store that fails
+	if latest.ID == plan.Source.ID && latest.IsFromConfiguration() && latest.Host == Hostname() {
 		warnAside(t, fmt.Sprintf("you may not read %s, where the service keeps the writes that it could not store. If "+
 			"the store was unreachable before the outage, restore as root, or those writes are missing.", queue))
 	}
@@ -95,7 +82,7 @@ func offerLater(t *Target, s setup.StoredState, plan restore.Plan) message.Choic
 		dropped = []string{"at"}
 	}
 
-	isChosenByName := t.IsByFlags() && t.Cluster.Path == t.Cluster.Name && config.IsName(s.Path)
+	isChosenByName := t.IsByFlags() && t.Cluster.Path == t.Cluster.Name
 	isStateOfConfigured := s.Backup.IsFromConfiguration() && !s.IsUnconfirmed
 	renamed, canRename := t.RepeatWithOtherCluster(t.Cluster.Name, s.Path, dropped...)
 	if canRename && isChosenByName && isStateOfConfigured {
@@ -116,8 +103,7 @@ func fileFor(s setup.StoredState) string { return fmt.Sprintf("revision-%d.db", 
 
 // offerExport returns the command that writes a state to a file.
 func offerExport(t *Target, s setup.StoredState) message.Choice {
-	name, flags := argumentsFor(s.Path)
-	command := message.Run("export", name).With(flags...).With(message.At(s.Ref)).With(message.Each("-f", fileFor(s))...)
+	command := message.Run("export", s.Path).With(message.At(s.Ref)).With(message.Each("-f", fileFor(s))...)
 	for _, name := range t.Cluster.Stores {
 		command = command.With(message.Each("--store", t.Config.Stores[name].URL())...)
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
@@ -13,103 +12,47 @@ import (
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setup"
-	"github.com/requorum/requorum/internal/timeout"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// This file gives one etcd one name in a store.
+// This file is about the names in a store.
 
-// OpenPlace opens the stores of t for a search among their clusters.
+// OpenPlace opens the stores of t.
 func OpenPlace(ctx context.Context, t *Target) (setup.Place, error) {
 	o, err := t.RepositoryOptions(ctx)
-	place := setup.Place{Stores: o.Stores, Path: t.Cluster.Path}
-	for _, cl := range t.Config.Sorted() {
-		place.Unrelated = append(place.Unrelated, cl.Path)
-	}
-	return place, err
+	return setup.Place{Stores: o.Stores, Path: t.Cluster.Path}, err
 }
 
-// ChooseName renames a cluster by flags if the call continues the backups of another name. name is the argument of the
-// command, and can be empty. See [setup.Place.ChoosePath] for the rules.
-func ChooseName(ctx context.Context, t *Target, name string) error {
-	if !t.IsByFlags() {
+// RequireWriterName refuses a writer by flags that has no name, unless it can take its usual one. name is the argument
+// of the command.
+func RequireWriterName(ctx context.Context, t *Target, name string) error {
+	if !t.IsByFlags() || name != "" || t.Flags.Changed("path") {
 		return nil
 	}
 	place, err := OpenPlace(ctx, t)
 	if err != nil {
 		return err
 	}
-
-	isNamed := name != "" || t.Flags.Changed("path")
-	path, err := place.ChoosePath(ctx, isNamed, func(ctx context.Context) (catalog.Manifest, error) {
-		if len(t.Cluster.Endpoints) == 0 { // the backup comes from a file
-			return catalog.Manifest{}, nil
-		}
-		client, err := t.Dial()
-		if err != nil {
-			return catalog.Manifest{}, err
-		}
-		defer client.Close()
-		client.Follow(ctx)
-		return setup.AskOrigin(ctx, client)
-	})
-	if err != nil || path == t.Cluster.Path {
-		return RefuseName(t.Env, err)
+	if names := place.ListChoices(ctx); len(names) > 0 {
+		return RefuseNameless(t.Env, names)
 	}
-
-	delete(t.Config.Clusters, t.Cluster.Name)
-	t.Named = NameFor(path)
-	t.Cluster.Name, t.Cluster.Path, t.Config.Clusters[t.Named] = t.Named, path, t.Cluster
-	if t.Named != path {
-		_ = t.Flags.Set("path", path) // for suggested commands; every writer has the flag
-	}
-	t.UseFlags(t.Cluster.Name)
 	return nil
 }
 
-// AwaitName is [ChooseName] for serve, which can start before etcd does.
-func AwaitName(ctx context.Context, t *Target, name string) error {
-	const retryInterval = 2 * time.Second
-	err := ChooseName(ctx, t, name)
-	if errors.Is(err, setup.ErrOriginUnknown) {
-		t.Log().Warn("waiting for etcd", "error", err)
-	}
-	for errors.Is(err, setup.ErrOriginUnknown) {
-		if err = timeout.Sleep(ctx, retryInterval); err == nil {
-			err = ChooseName(ctx, t, name)
-		}
-	}
-	return err
-}
-
-// NameFor returns the name of the cluster under a stored path. It differs from a path that is not a valid name.
-func NameFor(path string) string {
-	name, _ := argumentsFor(path)
-	return name
-}
-
-// RefuseName turns a [setup.NameError] into a refusal that offers the names. It returns other errors as they are.
-func RefuseName(env *Env, err error) error {
-	taken, ok := errors.AsType[*setup.NameError](err)
-	if !ok {
-		return err
-	}
-
-	refusal := agents.Refusal{What: taken.Error(), Risk: setup.RiskOfTwoNames}
-	if taken.IsConfigured {
-		name, flags := argumentsFor(taken.Paths[0])
-		return refusal.Offering(message.After("leave the backups to that configuration, or give another --store"),
-			message.Run("config recover", name).With(flags...).OnlyIf("the configuration is lost"))
-	}
-
+// RefuseNameless returns the refusal that offers the present call with each name, and with a new one.
+func RefuseNameless(env *Env, names []setup.StoredName) error {
 	var choices []message.Choice
-	for _, path := range taken.Paths[:min(len(taken.Paths), fewClusters)] {
-		name, flags := argumentsFor(path)
-		choices = append(choices, cli.RepeatNamed(env.App, name, flags...).OnlyIf("this etcd is "+path))
+	for _, n := range names {
+		name, flags := ArgumentsFor(n.Path)
+		choices = append(choices,
+			cli.RepeatNamed(env.App, name, flags...).OnlyIf("this etcd is "+n.Path).Noting(n.Describe(cli.Now())))
 	}
 	choices = append(choices, cli.RepeatNamed(env.App, "NEW_NAME").OnlyIf("this etcd is new in the store"))
-	return refusal.Offering(choices...)
+	return agents.Refusal{
+		What: "no cluster is named, and the store has backups of " + catalog.Count(len(names), "cluster") + " already",
+		Risk: "under a second name, a restore of this etcd can miss its newest writes",
+	}.Offering(choices...)
 }
 
 // ErrAdopted means that a configuration has adopted the backups of a job by flags. The job continues, because it may be
@@ -143,13 +86,4 @@ func RefuseUnlessAdopted(ctx context.Context, t *Target, repo *repository.Reposi
 		return refusal
 	}
 	return ErrAdopted
-}
-
-// FindOtherNames is [setup.Place.FindOtherNames] for t.
-func FindOtherNames(ctx context.Context, t *Target) (all, active []string, _ error) {
-	place, err := OpenPlace(ctx, t)
-	if err != nil {
-		return nil, nil, err
-	}
-	return place.FindOtherNames(ctx)
 }

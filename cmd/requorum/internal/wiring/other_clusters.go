@@ -17,7 +17,6 @@ import (
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/setup"
-	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -198,10 +197,11 @@ func (env *Env) storedTargets(ctx context.Context, f *SourceFlags) ([]*Target, e
 	}
 
 	var all []*Target
+	stores := make(map[string]storage.Store)
 	for _, path := range paths {
 		cl := *t.Cluster
 		cl.Name, cl.Path = path, path
-		all = append(all, &Target{Env: env, Config: t.Config, Cluster: &cl, urls: t.urls})
+		all = append(all, &Target{Env: env, Config: t.Config, Cluster: &cl, Stores: stores, urls: t.urls})
 	}
 	return all, nil
 }
@@ -216,7 +216,7 @@ func (env *Env) adoptOnlyCluster(ctx context.Context, f *SourceFlags) (name stri
 	case len(paths) == 0, slices.Contains(paths, config.DefaultCluster) && !f.Restores:
 		return "", nil
 	case len(paths) > 1 && f.Restores:
-		return "", env.askWhichToRestore(ctx, f)
+		return "", env.askWhichToRestore(ctx, f, paths)
 	case len(paths) > 1:
 		return "", cli.Usage("CLUSTER is missing: %s has backups of %s: use one of these names, or --path",
 			strings.Join(f.Stores, ", "), strings.Join(paths, ", "))
@@ -228,28 +228,31 @@ func (env *Env) adoptOnlyCluster(ctx context.Context, f *SourceFlags) (name stri
 	return nameIn(f.Path), env.Flags.Set("path", f.Path) // for suggested commands
 }
 
-// askWhichToRestore returns the error for a restore without a name, if the stores have several clusters. Two of them
-// can be the same etcd, so it shows how far the backups of each reach.
-func (env *Env) askWhichToRestore(ctx context.Context, f *SourceFlags) error {
-	all, err := env.storedTargets(ctx, f)
+// askWhichToRestore returns the error for a restore without a name, if the stores have several clusters.
+func (env *Env) askWhichToRestore(ctx context.Context, f *SourceFlags, paths []string) error {
+	t, err := env.TargetOr(f, config.DefaultCluster)
+	if err != nil {
+		return err
+	}
+	place, err := OpenPlace(ctx, t)
 	if err != nil {
 		return err
 	}
 
 	var rows []string
-	for _, t := range all {
-		arguments, flags := argumentsFor(t.Cluster.Path)
+	for _, n := range place.ReadNames(ctx, paths) {
+		arguments, flags := ArgumentsFor(n.Path)
 		for _, flag := range flags {
 			arguments += " " + flag.String()
 		}
-		rows = append(rows, arguments+": "+describeLastBackup(ctx, t))
+		rows = append(rows, arguments+": "+n.Describe(cli.Now()))
 	}
 	return cli.Usage("CLUSTER is missing: write one of these names after the command. If several are of your etcd, "+
 		"take the one with the newest backup from before the outage:\n  %s", strings.Join(rows, "\n  "))
 }
 
-// argumentsFor returns the name and the flags that choose the backups under a path.
-func argumentsFor(stored string) (name string, flags []message.Flag) {
+// ArgumentsFor returns the name and the flags that choose the backups under a path.
+func ArgumentsFor(stored string) (name string, flags []message.Flag) {
 	if config.IsName(stored) {
 		return stored, nil
 	}
@@ -262,14 +265,6 @@ func nameIn(stored string) string {
 		return last
 	}
 	return ""
-}
-
-func describeLastBackup(ctx context.Context, t *Target) string {
-	last, isKnown := LatestBackup(ctx, t) // the restore reports a store that fails
-	if !isKnown {
-		return "last backup not known"
-	}
-	return fmt.Sprintf("last backup of %s, at revision %d", restore.FormatMoment(last.Time, cli.Now()), last.Revision)
 }
 
 // listStored is [cli.App.ListStored].

@@ -43,8 +43,8 @@ type RestoreFlags struct {
 
 	As, Members string // the new cluster's name and the file with its members
 
-	// ChecksOtherNames makes the plan search the stores for later writes of the same etcd under another name.
-	ChecksOtherNames bool
+	// ChecksLaterWrites makes the plan look for the writes that later_writes.go is about.
+	ChecksLaterWrites bool
 
 	elsewhere *restore.Elsewhere
 	// onlyDiagnoses means that nothing is restored, so that agents are left out if their files cannot be used.

@@ -96,7 +96,7 @@ func (t *Target) restoreOptions(ctx context.Context, f RestoreFlags) (o restore.
 	if f.elsewhere == nil { // the pods in the data of a copy belong to the original
 		o.Finder = t.PodFinder()
 	}
-	if f.ChecksOtherNames {
+	if f.ChecksLaterWrites {
 		o.CheckPlan = func(ctx context.Context, plan restore.Plan) error { return refuseLaterWrites(ctx, t, plan) }
 	}
 	if !f.Yes && !f.Plan {

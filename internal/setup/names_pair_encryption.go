@@ -3,7 +3,7 @@ package setup
 import (
 	"cmp"
 	"context"
-	"slices"
+	"os"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd"
@@ -11,19 +11,21 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// FindEncrypted returns a function for [repository.Options.FindEncrypted]. dial is called only if the stores have other
-// clusters, and this one has no readable backup.
+// FindEncrypted returns a function for [repository.Options.FindEncrypted] that looks at the other name of the pair.
+// dial is called only if that name is stored, and this one has no readable backup.
 //
 // What cannot be listed or read does not stop a backup, because credentials often cover only their own cluster.
 func FindEncrypted(dial func() (*etcd.Client, error)) repository.EncryptedFinder {
 	return func(ctx context.Context, own *repository.Repository, stores []repository.Named,
-		newest catalog.Snapshot) (found *catalog.Manifest) {
+		newest catalog.Snapshot) *catalog.Manifest {
 		ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 		defer cancel()
 
-		p := Place{Stores: stores, Path: cmp.Or(own.Options().Path, own.Cluster())}
-		paths, _ := p.listOthers(ctx)
-		if len(paths) == 0 {
+		partner, isOfPair := Place{Stores: stores, Path: cmp.Or(own.Options().Path, own.Cluster())}.partner()
+		if !isOfPair {
+			return nil
+		}
+		if isStored, _ := partner.isStored(ctx); !isStored {
 			return nil
 		}
 		origin, err := findOrigin(ctx, own, newest, dial)
@@ -31,20 +33,17 @@ func FindEncrypted(dial func() (*etcd.Client, error)) repository.EncryptedFinder
 			return nil
 		}
 
-		alike, _ := p.findAlike(ctx, paths, StoredState{Backup: origin}, time.Time{})
-		for _, s := range alike {
-			// Another machine can back up the same members, but equal IDs on localhost prove nothing.
-			isSame := s.Match == Same || s.Match == Alike && slices.ContainsFunc(s.Backup.Members, hasOwnAddress)
-			last, _ := repository.NewestWritten(s.backups)
-			if isSame && last.Encrypted && s.Backup.Sealed() && repository.IsWrittenAfter(last, newest) {
-				found, newest = &s.Backup, last
+		states, _ := partner.readStatesOf(ctx, origin, time.Time{})
+		for _, s := range states {
+			if s.lastWritten.Encrypted && s.Backup.Sealed() && repository.IsWrittenAfter(s.lastWritten, newest) {
+				return &s.Backup
 			}
 		}
-		return found
+		return nil
 	}
 }
 
-// findOrigin describes the etcd of a cluster by its newest backup, or else by asking it.
+// findOrigin returns the newest backup of a cluster, or else the cluster id and the host that its first one will have.
 func findOrigin(ctx context.Context, repo *repository.Repository, newest catalog.Snapshot,
 	dial func() (*etcd.Client, error)) (catalog.Manifest, error) {
 	if newest.ID != "" && !newest.Imported {
@@ -58,5 +57,7 @@ func findOrigin(ctx context.Context, repo *repository.Repository, newest catalog
 		return catalog.Manifest{}, err
 	}
 	defer client.Close()
-	return AskOrigin(ctx, client)
+	id, _, err := client.CurrentMembers(ctx)
+	host, _ := os.Hostname() // without it, no backup is known to be from this machine
+	return catalog.Manifest{ClusterID: etcd.HexID(id), Host: host, Time: time.Now()}, err
 }
