@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // A Report is what a run did and proved: the JSON output of `restore` and `rollback`.
@@ -65,8 +66,7 @@ type Report struct {
 // HasRPO reports whether the time of the source is known. No one knows what a cluster had that is replaced by an empty
 // one, nor when a revision was written that is older than the first backup, or that a wrong clock has dated ahead.
 func (r Report) HasRPO() bool {
-	const skew = time.Minute // between the clocks of two machines
-	isAhead := !r.Ended.IsZero() && r.Source.Time.After(r.Ended.Add(skew))
+	isAhead := !r.Ended.IsZero() && catalog.IsFuture(r.Source.Time, r.Ended)
 	return r.Source.Kind != FromEmpty && !r.Source.Time.IsZero() && !isAhead
 }
 
