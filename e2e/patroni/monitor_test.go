@@ -1,10 +1,7 @@
 package patroni
 
 import (
-	"context"
-	"os/exec"
 	"sync"
-	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
@@ -13,24 +10,12 @@ import (
 func (l *lab) startMonitored(args ...string) *command.Command {
 	l.t.Helper()
 	begun := command.Start(l.t, command.Options{Dir: l.dir}, args...)
-	program := l.program
-	ctx, cancel := context.WithCancel(l.t.Context())
+	stopChecks := command.Loop(l.t, command.Options{Dir: l.dir}, l.program, "check")
 
 	var monitor sync.WaitGroup
 	monitor.Go(func() {
 		<-begun.Ended()
-		cancel()
-	})
-	monitor.Go(func() {
-		for ctx.Err() == nil {
-			check := exec.CommandContext(ctx, program, "check")
-			check.Dir = l.dir
-			_ = check.Run() // it reports the outage
-			select {
-			case <-ctx.Done():
-			case <-time.After(pollPause):
-			}
-		}
+		stopChecks()
 	})
 	l.t.Cleanup(monitor.Wait)
 	return begun

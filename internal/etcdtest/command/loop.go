@@ -12,7 +12,7 @@ import (
 )
 
 // loopPause is the time between two runs of [Loop].
-const loopPause = 100 * time.Millisecond
+const loopPause = time.Second
 
 // Loop runs a monitoring plugin again and again, as a monitor does. stop waits for the last run. The test fails if a
 // run ends without a plugin's exit code, 0 to 3.
