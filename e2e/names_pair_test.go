@@ -239,3 +239,19 @@ rm -r b/default; code first requorum backup default $flags; code other requorum 
 code allowed requorum backup default $flags --unencrypted; code continued requorum backup $flags`).
 		Exits(t, command.ExitOK, "job: 14", "first: 14", "other: 0", "allowed: 0", "continued: 0")
 }
+
+// README's serve still runs when init takes an encrypted backup, under either name. It stores no further plain change.
+func TestRunningJobStoresNoPlainChangesAfterInit(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"default", "etcd"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inPrivate(t, namesScript(t)+`
+serve $flags; etcdctl put key public; captured default 2
+requorum init `+name+` $flags --encrypt; etcdctl put key secret
+for i in $(seq 600); do grep -q 'new writes are not stored' served && break; sleep .1; done
+echo refused: $(grep -c -m 1 'new writes are not stored' served)
+echo stored: $(find b/default/changes -name '*0003-*' | wc -l)`).Exits(t, command.ExitOK, "refused: 1", "stored: 0")
+		})
+	}
+}

@@ -19,7 +19,8 @@ import (
 
 // This file applies [repository.Repository.ForWriting] to captured changes, which cannot wait for a store.
 
-// recheckInterval is how long a decision about encryption lasts without a new backup. Another name can get one.
+// recheckInterval is how long a decision about encryption lasts without a new backup. The other usual name can get
+// one.
 const recheckInterval = time.Hour
 
 // An encryptionCheck records the last decision about encryption.
@@ -79,7 +80,8 @@ func (c *capture) followEncryption(ctx context.Context, newest catalog.Snapshot)
 	c.decided = encryptionCheck{newest: newest.ID, time: time.Now()}
 }
 
-// refusePlain is checkPlain for a batch. It remembers the verdict until followEncryption drops it.
+// refusePlain is checkPlain for a batch. It remembers the verdict until followEncryption drops it. A directory is asked
+// before each batch that it would get, because that is free, and init can add an encrypted backup at any moment.
 func (c *capture) refusePlain(ctx context.Context, to *destination, b batch) error {
 	if b[0].stream.Encrypted {
 		return nil
@@ -89,7 +91,8 @@ func (c *capture) refusePlain(ctx context.Context, to *destination, b batch) err
 	}
 
 	err := checkPlain(ctx, c.Repository, to.Name)
-	if err == nil || errors.Is(err, repository.ErrPlainText) {
+	isBucket := slices.Contains(c.Repository.Options().Buckets, to.Name)
+	if err == nil && isBucket || errors.Is(err, repository.ErrPlainText) {
 		to.plainVerdict.Store(&err)
 	}
 	return err

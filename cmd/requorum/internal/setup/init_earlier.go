@@ -50,7 +50,8 @@ func chooseName(ctx context.Context, env *wiring.Env, f *initFlags) (string, err
 	for _, n := range names {
 		question += fmt.Sprintf("  %s: %s\n", message.SafeLine(n.Path), n.Describe(cli.Now()))
 	}
-	answer, err := env.Ask(ctx, question+"If one of them is this etcd, type its name. Otherwise type a new name: ")
+	question += "If one of them is this etcd, type its name: under a second name, a restore can miss the newest writes.\n"
+	answer, err := env.Ask(ctx, question+"That name, or a new one: ")
 	if err != nil || config.IsName(answer) {
 		return answer, err
 	}

@@ -45,8 +45,8 @@ func RefuseNameless(env *Env, names []setup.StoredName) error {
 	var choices []message.Choice
 	for _, n := range names {
 		name, flags := ArgumentsFor(n.Path)
-		choices = append(choices,
-			cli.RepeatNamed(env.App, name, flags...).OnlyIf("this etcd is "+n.Path).Noting(n.Describe(cli.Now())))
+		choices = append(choices, cli.RepeatNamed(env.App, name, flags...).OnlyIf("this etcd is "+n.Path).
+			Noting("continues that cluster: "+n.Describe(cli.Now())))
 	}
 	choices = append(choices, cli.RepeatNamed(env.App, "NEW_NAME").OnlyIf("this etcd is new in the store"))
 	return agents.Refusal{
