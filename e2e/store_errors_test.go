@@ -109,14 +109,14 @@ func TestServeWaitsForItsStore(t *testing.T) {
 	withFlags(s.s3.Endpoint, "backup", "prod").Wait(t).Exits(t, command.ExitOK)
 	withFlags("https://"+s.s3.Addr, "serve").Wait(t).Exits(t, command.ExitError, "write the endpoint with http://")
 
-	stopped, serve := withFlags(front.URL, "serve"), withFlags(front.URL, "serve", "--listen", "127.0.0.1:0")
+	stopped, serve := withFlags(front.URL, "serve"), withFlags(front.URL, "serve", "prod", "--listen", "127.0.0.1:0")
 	stopped.WaitStderr(t, "waiting for the store")
 	stopped.Signal(t, syscall.SIGTERM)
 	stopped.Wait(t).Exits(t, command.ExitOK)
 
 	serve.WaitStderr(t, "waiting for the store")
 	isUp.Store(true)
-	until(t, "a change to be stored under the earlier name", func() bool {
+	until(t, "a change to be stored", func() bool {
 		s.put(1, 1)
 		return slices.ContainsFunc(s.objects(), func(key string) bool { return strings.HasPrefix(key, "prod/changes/") })
 	})

@@ -43,7 +43,7 @@ func TestUnknownRPO(t *testing.T) {
 	}{
 		"backup":                           {ReportSource{Kind: "store", Time: taken}, `"rpo_seconds":0`},
 		"revision before the first backup": {ReportSource{Kind: "store", Past: true}, `"rpo_seconds":null`},
-		"backup that is dated ahead":       {ReportSource{Kind: "store", Time: taken.Add(2 * time.Hour)}, `"rpo_seconds":null`},
+		"dated ahead":                      {ReportSource{Kind: "store", Time: taken.AddDate(0, 0, 1)}, `"rpo_seconds":null`},
 		"empty cluster":                    {ReportSource{Kind: FromEmpty, Time: taken}, `"rpo_seconds":null`},
 	} {
 		text, err := json.Marshal(Report{Run: "r1", Source: test.source, Ended: taken.Add(time.Hour)})
