@@ -27,8 +27,8 @@ func TestPathsAtEachLevel(t *testing.T) {
 	if got, err := pathsIn(t.Context(), store); err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v", got, err)
 	}
-	if calls := recorder.Calls(); len(calls) != 7 {
-		t.Errorf("want one listing of the root and of each folder outside of the clusters, got %q", calls)
+	if calls := recorder.Calls(); len(calls) != 8 {
+		t.Errorf("want one listing of the root, of each cluster and of each other folder, got %q", calls)
 	}
 }
 
