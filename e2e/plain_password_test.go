@@ -38,7 +38,8 @@ requorum backup $flags --endpoints $here
 exits 1 requorum check $flags --endpoints $here -o json; grep '"unasked"' out; grep -F $others out
 requorum serve $flags --endpoints $here --listen 127.0.0.1:0 --log-format json 2>serve.log &
 retry grep '"problem":"unasked"' serve.log; kill $!; wait $!
-exits 2 $init --endpoints $here; grep -F $here,$others out; test ! -e requorum.yaml
+elsewhere='unshare -pf --mount-proc' # members whose processes init sees are on this machine
+exits 2 $elsewhere $init --endpoints $here; grep -F $here, out | grep -F $others; test ! -e requorum.yaml
 
 # The configuration has only the member on this machine. A restore asks the others, too.
 cat >one.yaml <<END
