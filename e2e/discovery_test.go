@@ -30,11 +30,11 @@ func TestTypedMemberFails(t *testing.T) {
 	s := newSite(t, siteOptions{plain: true})
 	typed := s.Members[0]
 	s.put(1, 3)
-	s.startAtFirst("backup", "prod").Wait(t).Exits(t, command.ExitOK) // the later calls must ask etcd to find the name
-	serve := s.startAtFirst("serve", "--listen", "127.0.0.1:0")
+	s.startAtFirst("backup", "prod").Wait(t).Exits(t, command.ExitOK)
+	serve := s.startAtFirst("serve", "prod", "--listen", "127.0.0.1:0")
 	serve.WaitStderr(t, "saving every change")
 	var first, second taken
-	s.startAtFirst("backup", "-o", "json").Wait(t).Exits(t, command.ExitOK).Decode(t, &first)
+	s.startAtFirst("backup", "prod", "-o", "json").Wait(t).Exits(t, command.ExitOK).Decode(t, &first)
 	if first.Member.Name != typed.Name || len(first.Warnings) > 0 {
 		t.Errorf("taken from %s with warnings %q, want the typed member and none", first.Member.Name, first.Warnings)
 	}
@@ -52,7 +52,7 @@ func TestTypedMemberFails(t *testing.T) {
 	serve.Wait(t).Exits(t, command.ExitOK)
 
 	revision := etcdtest.Put(t, client, "/app/later", "backed up")
-	s.startAtFirst("backup", "-o", "json").Wait(t).Exits(t, command.ExitOK).Decode(t, &second)
+	s.startAtFirst("backup", "prod", "-o", "json").Wait(t).Exits(t, command.ExitOK).Decode(t, &second)
 	if second.Revision != revision || second.Line != first.Line {
 		t.Errorf("the backup has revision %d in line %s, want %d in %s", second.Revision, second.Line, revision, first.Line)
 	}

@@ -225,7 +225,7 @@ func TestFromFlagsToInit(t *testing.T) {
 	serve := u.start("serve", recipient, "--schedule", "@every 2s", "--keep", "last=100")
 	serve.WaitStderr(t, "stored backup")
 	u.options.Env = append(u.options.Env, "REQUORUM_CONFIG=own.yaml")
-	initialized := u.run("init", "--encrypt")
+	initialized := u.run("init", "default", "--encrypt")
 	if !strings.Contains(initialized.Stderr, "wrote own.yaml") {
 		t.Errorf("REQUORUM_CONFIG is ignored: %s", initialized)
 	}
