@@ -45,7 +45,7 @@ RUNTESTS  := $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --hide-summar
 # The packages that start goroutines, and those of them whose tests are quick under the race detector.
 CONCURRENT = $(shell grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=e2e --exclude-dir='*test' \
                '\bgo func|\.Go\b' . | xargs dirname | sort -u)
-QUICK     := ./internal/etcd ./internal/check ./internal/notify ./internal/serve \
+QUICK     := ./internal/etcd ./check ./internal/notify ./service \
              ./internal/progress ./restore ./schedules
 # Finds the tests that `make test` has left out, in the events of that run.
 LEFTOUT   := bin/leftout

@@ -6,7 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 )
 
 // The chart and the examples repeat the defaults, so that users can see and change them.

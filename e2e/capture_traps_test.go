@@ -19,7 +19,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
-// The traps that need a faulty server or much time are tested in internal/capture.
+// The traps that need a faulty server or much time are tested in backup/capture.
 
 // trapCaptured writes a key, waits until it is captured, and returns its revision.
 func (s *site) trapCaptured() int64 {

@@ -10,10 +10,10 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/requorum/requorum/internal/defrag"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/internal/etcdtest/need"
+	"github.com/requorum/requorum/repair/defrag"
 )
 
 // exhaustQuota writes to so many keys in turn until the cluster has raised NOSPACE.

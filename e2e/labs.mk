@@ -87,7 +87,7 @@ $(RCLONE):
 	micromamba create -y -q -p $(CACHE)/rclone-$(RCLONE_VERSION) --override-channels -c conda-forge rclone=$(RCLONE_VERSION)
 
 bench-requests: ## the requests of serve in a simulated day, on mocks of S3 and Azure
-	$(GO) test -count 1 -v -run TestRequestsOfADay -timeout 60m ./internal/serve
+	$(GO) test -count 1 -v -run TestRequestsOfADay -timeout 60m ./service
 
 bench-disk: packages servers ## the same with smaller databases on a disk that writes MBPS=125 MB/s (needs root)
 	e2e/bench/on-disk.sh $(MBPS) '$(BENCH)'

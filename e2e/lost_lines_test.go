@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/requorum/requorum/internal/check"
+	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )

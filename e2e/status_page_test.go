@@ -10,18 +10,18 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/internal/serve"
+	"github.com/requorum/requorum/service"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
 // statuses returns states of serve for the page, with very long and unusual texts.
-func statuses() map[string]serve.Status {
+func statuses() map[string]service.Status {
 	now := time.Date(2026, 11, 22, 9, 0, 0, 0, time.UTC)
 	ago := func(d time.Duration) *time.Time { t := now.Add(-d); return &t }
 	count := func(n int) *int { return &n }
-	next := map[serve.Kind]time.Time{serve.KindSnapshot: now.Add(37 * time.Minute),
-		serve.KindVerify: now.Add(18 * time.Hour), serve.KindDrill: now.Add(40 * 24 * time.Hour)}
-	both := []serve.StoreState{{Name: "main", OK: true}, {Name: "offsite", OK: true}}
+	next := map[service.Kind]time.Time{service.KindSnapshot: now.Add(37 * time.Minute),
+		service.KindVerify: now.Add(18 * time.Hour), service.KindDrill: now.Add(40 * 24 * time.Hour)}
+	both := []service.StoreState{{Name: "main", OK: true}, {Name: "offsite", OK: true}}
 	var runs []catalog.Run
 	for i := range 168 {
 		if i < 40 || i > 46 {
@@ -31,52 +31,52 @@ func statuses() map[string]serve.Status {
 	}
 	runs = append(runs, catalog.Run{Kind: "drill", Outcome: "ok", Started: now.Add(-100 * time.Hour)},
 		catalog.Run{Kind: "drill", Outcome: "failed", Started: now.Add(-20 * time.Hour)})
-	members := []serve.MemberState{{Name: "etcd1", State: "serves", Class: "good"},
+	members := []service.MemberState{{Name: "etcd1", State: "serves", Class: "good"},
 		{Name: "etcd2", State: "serves", Class: "good", Leader: true}, {Name: "etcd3", State: "serves", Class: "good"}}
-	calm := func(name string) serve.ClusterState {
-		return serve.ClusterState{Cluster: name, Role: serve.Leader, Next: next, Backups: count(96),
+	calm := func(name string) service.ClusterState {
+		return service.ClusterState{Cluster: name, Role: service.Leader, Next: next, Backups: count(96),
 			Newest: "bw3p7e7ggvd4", Time: ago(23 * time.Minute), Revision: 1_482_190_331,
 			Verified: ago(8 * time.Minute),
-			Drill:    &serve.DrillState{Time: now.AddDate(0, 0, -20), RPO: 1380, RTO: 28.4}, Stores: both,
+			Drill:    &service.DrillState{Time: now.AddDate(0, 0, -20), RPO: 1380, RTO: 28.4}, Stores: both,
 			Listed:  ago(4 * time.Minute),
 			Members: members, Quorum: decide.QuorumYes,
 			Ranges: catalog.Ranges{{State: catalog.RangeExact, First: 1_000_041_823, Last: 1_482_190_331,
 				From: *ago(96 * time.Hour), Until: *ago(23 * time.Minute)}},
-			Agents: []serve.AgentState{{Name: "patroni /service/main", Leader: "db1", Live: true},
+			Agents: []service.AgentState{{Name: "patroni /service/main", Leader: "db1", Live: true},
 				{Name: "leased /locks/"}},
-			History: serve.NewHistory(runs, now), RPO: 90 * time.Minute}
+			History: service.NewHistory(runs, now), RPO: 90 * time.Minute}
 	}
 	drilled := calm("dcs")
-	drilled.Drilled, drilled.Drill = &serve.Rehearsed{ID: "d4t7k2m9q0xv", Time: *ago(20 * time.Minute), OK: true},
-		&serve.DrillState{Time: *ago(20 * time.Minute), RPO: 183, RTO: 28.4}
-	well := serve.Status{Now: now, Host: "backup-1.example.com", Version: "1.4.0", Metrics: true,
-		Clusters: []serve.ClusterState{drilled, calm("kube"), calm("payments-eu-central-1")}}
+	drilled.Drilled, drilled.Drill = &service.Rehearsed{ID: "d4t7k2m9q0xv", Time: *ago(20 * time.Minute), OK: true},
+		&service.DrillState{Time: *ago(20 * time.Minute), RPO: 183, RTO: 28.4}
+	well := service.Status{Now: now, Host: "backup-1.example.com", Version: "1.4.0", Metrics: true,
+		Clusters: []service.ClusterState{drilled, calm("kube"), calm("payments-eu-central-1")}}
 
 	troubled := well
 	sick := calm("kubernetes-" + strings.Repeat("a-name-without-an-end-", 5))
-	sick.Failed, sick.Drilled, sick.Verified, sick.Drill = 2, &serve.Rehearsed{ID: "d4t7k2m9q0xw",
+	sick.Failed, sick.Drilled, sick.Verified, sick.Drill = 2, &service.Rehearsed{ID: "d4t7k2m9q0xw",
 		Time: now.Add(-time.Hour)}, nil, nil
-	sick.Stores = []serve.StoreState{{Name: "main", OK: true}, {Name: strings.Repeat("offsite", 12)}}
-	sick.Members = []serve.MemberState{{Name: strings.Repeat("etcd1", 20), State: "stopped", Class: "bad"},
+	sick.Stores = []service.StoreState{{Name: "main", OK: true}, {Name: strings.Repeat("offsite", 12)}}
+	sick.Members = []service.MemberState{{Name: strings.Repeat("etcd1", 20), State: "stopped", Class: "bad"},
 		{Name: "etcd2", State: "runs without a leader", Class: "bad"}, {Name: "etcd3", State: "no answer",
 			Class: "fair"}}
-	sick.Agents = []serve.AgentState{{Name: "patroni /service/main", Problem: "no leader, db2: stopped", Live: true},
+	sick.Agents = []service.AgentState{{Name: "patroni /service/main", Problem: "no leader, db2: stopped", Live: true},
 		{Name: "leased /locks/", Problem: "without keys"}}
-	sick.Outages = []serve.Outage{{From: now.Add(-44 * time.Hour), Until: now.Add(-41 * time.Hour)},
+	sick.Outages = []service.Outage{{From: now.Add(-44 * time.Hour), Until: now.Add(-41 * time.Hour)},
 		{From: now.Add(-2 * time.Hour)}}
 	held := calm("held")
 	held.Held = true
-	none := serve.ClusterState{Cluster: "new", Role: serve.Orphan, Backups: count(0), Listed: ago(0), Stores: both}
-	troubled.Clusters = []serve.ClusterState{calm("dcs"), held, none, {Cluster: "other", Role: serve.Follower},
-		{Cluster: "soon", Role: serve.Leader}, sick}
-	troubled.Alerts = []serve.Alert{
+	none := service.ClusterState{Cluster: "new", Role: service.Orphan, Backups: count(0), Listed: ago(0), Stores: both}
+	troubled.Clusters = []service.ClusterState{calm("dcs"), held, none, {Cluster: "other", Role: service.Follower},
+		{Cluster: "soon", Role: service.Leader}, sick}
+	troubled.Alerts = []service.Alert{
 		{Cluster: sick.Cluster, Since: *ago(3 * time.Hour), Name: "capture",
 			Severity: message.Critical, What: "a restore may lack the changes of the last 3h",
 			Advice: "see the log of serve for runs of kind snapshot"},
 		{Cluster: sick.Cluster, Since: *ago(time.Hour), Name: "drill_failed",
 			Severity: message.Warning, What: "drill d4t7k2m9q0xw failed at step \"check\": found: " +
 				strings.Repeat("0123456789abcdef", 12) + " <script>alert(1)</script>"},
-		{Since: *ago(time.Minute), Name: serve.ReloadRefused, Severity: message.Critical,
+		{Since: *ago(time.Minute), Name: service.ReloadRefused, Severity: message.Critical,
 			What:   "the changed configuration is refused, the one before stays: line 3: unknown key nonsense",
 			Advice: "correct it, try it with requorum config check, and reload again"},
 		{Cluster: "held", Since: *ago(time.Minute), Name: "access",
@@ -94,7 +94,7 @@ func statuses() map[string]serve.Status {
 		twelve.Clusters = append(twelve.Clusters[:len(twelve.Clusters):len(twelve.Clusters)],
 			calm(fmt.Sprintf("cluster-%02d", i)))
 	}
-	return map[string]serve.Status{"one": one, "twelve": twelve, "well": well, "troubled": troubled, "many": many,
+	return map[string]service.Status{"one": one, "twelve": twelve, "well": well, "troubled": troubled, "many": many,
 		"nothing": {Now: now, Host: "here", Down: "the service stops"}}
 }
 

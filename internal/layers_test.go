@@ -23,9 +23,9 @@ const (
 // layers are ordered from the top. A package imports only its own layer and those below.
 var layers = [][]string{
 	{"cmd", "docs/example", root},
-	{"internal/setup", "internal/serve", "internal/config", "internal/check", "internal/demo"},
-	{"backup", "restore", "drills", "internal/capture", "internal/repair", "internal/undelete", "internal/defrag",
-		"internal/machine"},
+	{"setup", "service", "config", "check", "cmd/requorum/internal/demo"},
+	{"backup", "restore", "drills", "backup/capture", "repair", "repair/undelete", "repair/defrag",
+		"restore/machine"},
 	{"internal/history", "internal/decide", "internal/diagnosis", "agents", "internal/kube", "internal/kubeapi",
 		"schedules"},
 	{"internal/etcd", "internal/dbfile", "internal/embedded", "storage", "internal/archive", "internal/docker",
@@ -43,19 +43,19 @@ var confined = map[string][]string{
 	"go.etcd.io/etcd/server":              {"internal/dbfile", "internal/embedded", "internal/etcd"},
 	"github.com/aws":                      {"storage/s3"},
 	"github.com/Azure":                    {"storage/azure"},
-	"github.com/prometheus/client_golang": {"internal/serve"},
-	"github.com/prometheus/procfs":        {"internal/machine"}, // it checks the owner of a process
+	"github.com/prometheus/client_golang": {"service"},
+	"github.com/prometheus/procfs":        {"restore/machine"}, // it checks the owner of a process
 	"github.com/wneessen/go-mail":         {"internal/notify"},
 	"github.com/spf13":                    {"cmd"},
 	"k8s.io":                              {"internal/kubeapi"},
 	"agents/patroni":                      agentUsers,
 	"agents/kubernetes":                   agentUsers,
-	"agents/leased":                       {"cmd", "internal/config"},
+	"agents/leased":                       {"cmd", "config"},
 	"testing":                             nil,
 }
 
 // agentUsers may know the kinds of agent. All other packages take an agents.Agent.
-var agentUsers = []string{"cmd", root, "internal/config", "internal/setup", "internal/undelete", "restore/datadir"}
+var agentUsers = []string{"cmd", root, "config", "setup", "repair/undelete", "restore/datadir"}
 
 // forbidden lists what a package must not import, although the layers would allow it.
 var forbidden = map[string][]string{

@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
 	"github.com/requorum/requorum/restore/statefulset"
+	"github.com/requorum/requorum/setup"
 )
 
 // newHostAgentCommand returns the hidden command that requorum runs on hosts over SSH, and in pods.

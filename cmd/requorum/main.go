@@ -20,8 +20,8 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/setup"
 )
 
 func main() {

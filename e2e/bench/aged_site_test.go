@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/storage/storagetest"

@@ -16,8 +16,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/archive"
-	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/storage/catalog"

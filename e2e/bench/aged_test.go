@@ -12,8 +12,8 @@ import (
 	"filippo.io/age"
 
 	library "github.com/requorum/requorum"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/archive"
-	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/storage/catalog"

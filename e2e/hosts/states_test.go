@@ -17,7 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/internal/etcdtest/model"
-	"github.com/requorum/requorum/internal/repair"
+	"github.com/requorum/requorum/repair"
 )
 
 // usualStates have every value and every store, and share two pasts.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/internal/timeout"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 const (

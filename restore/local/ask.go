@@ -17,8 +17,8 @@ import (
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // askTimeout limits one question to an etcd on this machine.

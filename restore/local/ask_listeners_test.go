@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/requorum/requorum/internal/machine"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // An etcd that has had no quorum since its start is silent at each of its addresses.

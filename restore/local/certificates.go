@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // checkTLSFiles finds the TLS files with which etcd would not start, or would not be trusted.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // An issued is a certificate with its key.

@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 
 	"github.com/requorum/requorum/internal/kube"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // manifestDir returns the directory of the static pods on the machine of a service, however that runs etcd.

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // unitPlaces has the identities of the directories of one unit. They are empty for missing directories.

@@ -24,8 +24,8 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/requorum/requorum/internal/etcdtest/need"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // A rig is one member without a server: its status command reports that.

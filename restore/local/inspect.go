@@ -17,9 +17,9 @@ import (
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/kube"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // Inspect implements [restore.Host].

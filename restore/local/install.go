@@ -11,10 +11,10 @@ import (
 
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/kube"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/internal/process"
 	"github.com/requorum/requorum/internal/timeout"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // This file sets a new machine up, before and after the restore of its member.

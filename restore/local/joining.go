@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // waitsToJoin returns [restore.State].WaitsToJoin. Members that have all lost their data wait for each other in this

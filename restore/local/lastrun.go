@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // A loggingService keeps the output of etcd.

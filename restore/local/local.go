@@ -29,9 +29,9 @@ import (
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/docker"
 	"github.com/requorum/requorum/internal/kube"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/internal/process"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // Host is this machine. It is safe for concurrent use.

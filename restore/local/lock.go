@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/internal/timeout"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 func (p *memberDirs) lockFile() string { return filepath.Join(p.state, "lock") }

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // refuseOtherMachine returns an error if a member without a host is on another machine, as when a configuration was

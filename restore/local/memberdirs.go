@@ -12,8 +12,8 @@ import (
 
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/docker"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // memberDirs are the directories of one member on this machine, with symbolic links resolved.

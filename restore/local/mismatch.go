@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // defaultPeerURL is what etcd advertises without a flag. After a restore by etcdutl without one, the cluster lists it

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // otherDirPoll is how often the data dir of a running etcd is compared while the start command has not returned.

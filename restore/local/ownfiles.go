@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/machine"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // openDB opens the database in a unit of the data dir.

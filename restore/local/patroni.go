@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/requorum/requorum/internal/machine"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // A PatroniNode is what a Patroni node of this machine has on its disk. Patroni's REST API does not start without etcd,

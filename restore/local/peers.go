@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // longestStart is how long etcd may take to read its data.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // placeUse is who uses a member's directories and ports.

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/internal/process"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // checkProgram finds a start command that names a missing etcd, or another one than runs, as after an upgrade into a

@@ -15,8 +15,8 @@ import (
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // keptDirs returns the directories of database and WAL that the run has kept, wherever they are.

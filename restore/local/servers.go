@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/requorum/requorum/internal/kube"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // A Server is an etcd that runs on this machine.

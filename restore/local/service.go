@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // A service runs one member's etcd on this machine. Each kind has its own file.

@@ -3,8 +3,8 @@ package local
 import (
 	"context"
 
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // A Child is an etcd that ends with the calling process and replaces a service, for a sandbox.

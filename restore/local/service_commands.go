@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // commands are the operator's own shell commands.

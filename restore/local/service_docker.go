@@ -13,9 +13,9 @@ import (
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/docker"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/internal/timeout"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // dockerContainer is a container of the Docker engine on this machine.

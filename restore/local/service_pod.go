@@ -14,8 +14,8 @@ import (
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/kube"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // Files of the start scripts of charts. They describe the member that the data dir had before.

@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/internal/timeout"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // exitPoll is how often a stop checks whether a process has ended.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // Without commands for stop and status, the member's etcd is found and stopped in any spelling, and no other process.

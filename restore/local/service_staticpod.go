@@ -15,9 +15,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/internal/timeout"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // staticPod is a pod that the kubelet runs for as long as its manifest is in the directory that it watches.

@@ -13,9 +13,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/internal/timeout"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // This file handles a kubelet that does not follow its manifests at once.

@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest/need"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // kubeadm's manifest, shortened.

@@ -16,9 +16,9 @@ import (
 
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/internal/timeout"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // systemd is a unit of the system's service manager.

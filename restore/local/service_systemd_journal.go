@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/internal/machine"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // This file reads the runs of a unit in the journal.

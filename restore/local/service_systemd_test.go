@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest/need"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // show makes a systemctl that answers with a text; it is the first in the PATH.

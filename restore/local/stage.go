@@ -17,8 +17,8 @@ import (
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // Stage implements [restore.Host].

@@ -3,7 +3,7 @@ package local
 import (
 	"context"
 
-	"github.com/requorum/requorum/internal/machine"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // isOwnedBy reports whether the user of a process owns the member's data dir or, if that is lost, may create it.

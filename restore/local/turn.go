@@ -8,8 +8,8 @@ import (
 	"syscall"
 
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 // inspectTurn returns how far the member is from letting the next one start.

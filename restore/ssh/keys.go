@@ -16,9 +16,9 @@ import (
 	sshagent "golang.org/x/crypto/ssh/agent"
 
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/machine"
 	"github.com/requorum/requorum/internal/process"
 	"github.com/requorum/requorum/internal/setting"
+	"github.com/requorum/requorum/restore/machine"
 )
 
 var errNoKey = errors.New("there is no key to log in with")

@@ -6,7 +6,7 @@ import (
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/internal/repair"
+	"github.com/requorum/requorum/repair"
 )
 
 // The invariants:

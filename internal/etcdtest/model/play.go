@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/diagnosis"
-	"github.com/requorum/requorum/internal/repair"
+	"github.com/requorum/requorum/repair"
 )
 
 // A Play is a person who repairs a world with the real loop of package repair, and answers truthfully.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"os"
 
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/process"
 )

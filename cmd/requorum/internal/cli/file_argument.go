@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 )
 
 // A FilePlace reports whether argument i of n can be a snapshot file. The name of the cluster is not counted.

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/archive"
-	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"

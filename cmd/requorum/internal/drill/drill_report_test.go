@@ -9,8 +9,8 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/config"
 )
 
 func printingTo(out io.Writer) *wiring.Target {

@@ -12,8 +12,8 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/internal/serve"
 	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/service"
 	"github.com/requorum/requorum/storage/repository"
 )
 
@@ -27,19 +27,19 @@ func (e drillFailure) Error() string { return e.text }
 func (e drillFailure) Unwrap() error { return e.err }
 
 // DrillWork returns the work of a scheduled drill.
-func DrillWork(t *wiring.Target) serve.Work {
-	return func(ctx context.Context, log *slog.Logger, run string) (serve.CaptureReport, error) {
+func DrillWork(t *wiring.Target) service.Work {
+	return func(ctx context.Context, log *slog.Logger, run string) (service.CaptureReport, error) {
 		if err := t.Spool().Ready(0); err != nil {
-			return serve.CaptureReport{}, err
+			return service.CaptureReport{}, err
 		}
 		o, err := drillOptions(ctx, t.WithLog(log), drillFlags{}, "schedule", run)
 		if err != nil {
-			return serve.CaptureReport{}, err
+			return service.CaptureReport{}, err
 		}
 		o.Progress = &drillLog{StageLog: cli.StageLog{Log: log}}
 		report, err := drills.Run(ctx, o)
 		if report.Ended.IsZero() { // interrupted
-			return serve.CaptureReport{}, err
+			return service.CaptureReport{}, err
 		}
 		verdict := "has passed"
 		if report.Failure != nil {
@@ -50,14 +50,14 @@ func DrillWork(t *wiring.Target) serve.Work {
 			"rpo_seconds", roundSeconds(report.RPOSeconds), "rto_seconds", roundSeconds(report.RTOSeconds))
 		if f := report.Failure; f != nil && report.Outcome == drills.Missed {
 			text := fmt.Sprintf("%s (drill %s, which proved the restore); try: %s", f.Found, report.ID, f.Try)
-			return serve.CaptureReport{}, drillFailure{text, err}
+			return service.CaptureReport{}, drillFailure{text, err}
 		} else if f != nil {
 			text := fmt.Sprintf("drill %s failed at step %q: expected: %s; found: %s; try: %s",
 				report.ID, message.StepTitle(f.Step), f.Expected, f.Found, f.Try)
-			return serve.CaptureReport{}, drillFailure{text, err}
+			return service.CaptureReport{}, drillFailure{text, err}
 		}
 		if errors.Is(err, repository.ErrNoStore) {
-			return serve.CaptureReport{}, fmt.Errorf("drill %s proved a restore, but no store has the report: %w",
+			return service.CaptureReport{}, fmt.Errorf("drill %s proved a restore, but no store has the report: %w",
 				report.ID, err)
 		}
 		if err != nil {
@@ -67,7 +67,7 @@ func DrillWork(t *wiring.Target) serve.Work {
 		seconds := func(s float64) time.Duration {
 			return timeout.Seconds(s).Round(100 * time.Millisecond)
 		}
-		return serve.CaptureReport{News: fmt.Sprintf(
+		return service.CaptureReport{News: fmt.Sprintf(
 			"drill %s proved that backup %s of %s restores: RTO %s in a sandbox, RPO %s; %s; its report is %s; "+
 				"see: requorum drills %s",
 			report.ID, report.Source.ID, report.Source.Time.UTC().Format("2006-01-02 15:04 MST"),
@@ -83,17 +83,17 @@ type drillLog struct{ cli.StageLog }
 func (d *drillLog) Say(format string, args ...any) { d.Log.Info(fmt.Sprintf(format, args...)) }
 
 // LastDrill returns a function that finds the last successful drill. It is nil if the configuration expects no drills.
-func LastDrill(t *wiring.Target, repo *repository.Repository) func(context.Context) (*serve.LastDrill, error) {
+func LastDrill(t *wiring.Target, repo *repository.Repository) func(context.Context) (*service.LastDrill, error) {
 	if len(t.Cluster.Schedules.Drill) == 0 && t.Cluster.Objectives.DrillAge == 0 {
 		return nil
 	}
 	memory := new(drills.Memory)
-	return func(ctx context.Context) (*serve.LastDrill, error) {
+	return func(ctx context.Context) (*service.LastDrill, error) {
 		last, err := memory.Last(ctx, repo)
 		if last == nil {
 			return nil, err
 		}
-		return &serve.LastDrill{Time: last.Started, RPO: timeout.Seconds(last.RPOSeconds),
+		return &service.LastDrill{Time: last.Started, RPO: timeout.Seconds(last.RPOSeconds),
 			RTO: timeout.Seconds(last.RTOSeconds)}, nil
 	}
 }

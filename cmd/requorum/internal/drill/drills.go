@@ -14,8 +14,8 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/internal/serve"
 	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/service"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -78,10 +78,10 @@ func runDrills(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, a
 			}
 			of.Due = &due
 		}
-		rows, err := serve.Upcoming(ctx, t.Cluster, repo, cli.Now(), 1)
+		rows, err := service.Upcoming(ctx, t.Cluster, repo, cli.Now(), 1)
 		storeErr = errors.Join(storeErr, err)
 		for _, s := range rows {
-			if s.Kind == string(serve.KindDrill) && len(s.Next) > 0 {
+			if s.Kind == string(service.KindDrill) && len(s.Next) > 0 {
 				of.Next = &s.Next[0]
 			}
 		}

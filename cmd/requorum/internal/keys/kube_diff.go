@@ -9,7 +9,7 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/history"
-	"github.com/requorum/requorum/internal/undelete"
+	"github.com/requorum/requorum/repair/undelete"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/kubeapi"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/internal/undelete"
+	"github.com/requorum/requorum/repair/undelete"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

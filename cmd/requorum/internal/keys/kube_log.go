@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/undelete"
+	"github.com/requorum/requorum/repair/undelete"
 )
 
 type kubeLogFlags struct {

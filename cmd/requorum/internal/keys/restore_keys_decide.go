@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/internal/undelete"
+	"github.com/requorum/requorum/repair/undelete"
 )
 
 // validate returns an error if the flags select no keys, or contradict each other.

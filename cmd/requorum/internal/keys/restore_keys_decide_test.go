@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/requorum/requorum/internal/undelete"
+	"github.com/requorum/requorum/repair/undelete"
 )
 
 func TestValidateRestoreKeys(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/internal/undelete"
+	"github.com/requorum/requorum/repair/undelete"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

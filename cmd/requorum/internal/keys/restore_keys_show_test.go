@@ -7,7 +7,7 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/history"
-	"github.com/requorum/requorum/internal/undelete"
+	"github.com/requorum/requorum/repair/undelete"
 )
 
 // Values that differ look different, and a long one does not fill the screen.

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/timeout"
 	"github.com/requorum/requorum/storage/catalog"

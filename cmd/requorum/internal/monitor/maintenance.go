@@ -11,8 +11,8 @@ import (
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/serve"
 	"github.com/requorum/requorum/internal/setting"
+	"github.com/requorum/requorum/service"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -36,8 +36,8 @@ stored beside the backups, where every replica of serve reads it. A new announce
 				lasts = 0
 			case err != nil:
 				return cli.Usage("--for: %v", err)
-			case lasts <= 0 || lasts > serve.LongestMaintenance:
-				return cli.Usage("--for %s: maintenance lasts up to %s", length, catalog.Age(serve.LongestMaintenance))
+			case lasts <= 0 || lasts > service.LongestMaintenance:
+				return cli.Usage("--for %s: maintenance lasts up to %s", length, catalog.Age(service.LongestMaintenance))
 			}
 			return announceMaintenance(cmd.Context(), env, args[0], lasts)
 		},

@@ -11,7 +11,7 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/serve"
+	"github.com/requorum/requorum/service"
 )
 
 func NewSchedulesCommand(env *wiring.Env) *cobra.Command {
@@ -41,7 +41,7 @@ func runSchedules(ctx context.Context, env *wiring.Env, from wiring.SourceFlags,
 	if err != nil {
 		return err
 	}
-	all := []serve.Scheduled{}
+	all := []service.Scheduled{}
 	var away error
 	now := time.Now()
 	for _, t := range targets {
@@ -49,7 +49,7 @@ func runSchedules(ctx context.Context, env *wiring.Env, from wiring.SourceFlags,
 		if err != nil {
 			return err
 		}
-		rows, err := serve.Upcoming(ctx, t.Cluster, repo, now, count)
+		rows, err := service.Upcoming(ctx, t.Cluster, repo, now, count)
 		away = errors.Join(away, err)
 		all = append(all, rows...)
 	}

@@ -18,10 +18,10 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/drill"
 	"github.com/requorum/requorum/cmd/requorum/internal/restore"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/defrag"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/diagnosis"
-	"github.com/requorum/requorum/internal/serve"
+	"github.com/requorum/requorum/repair/defrag"
+	"github.com/requorum/requorum/service"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -147,7 +147,7 @@ func runServe(ctx context.Context, env *wiring.Env, f serveFlags, name string) e
 	signal.Notify(usr1, syscall.SIGUSR1)
 	defer signal.Stop(usr1)
 
-	o := serve.Options{
+	o := service.Options{
 		Reload: hup, BackUp: usr1, Sweep: env.Sweep,
 		Progress: func(log *slog.Logger) backup.Progress { return &cli.StageLog{Log: log} },
 		Host:     wiring.Hostname(), User: wiring.Operator(), Version: env.Build.Version, Commit: env.Build.Commit, Log: log,
@@ -165,20 +165,20 @@ func runServe(ctx context.Context, env *wiring.Env, f serveFlags, name string) e
 	var moments momentLog // outlasts reloads
 	o.Load = func() (*config.Config, error) { return loadServe(env, f) }
 	o.Open = func(ctx context.Context, cfg *config.Config, cl *config.Cluster,
-		stores map[string]storage.Store) (serve.Cluster, error) {
+		stores map[string]storage.Store) (service.Cluster, error) {
 		return servedCluster(ctx, &wiring.Target{Env: env, Config: cfg, Cluster: cl, Stores: stores}, &moments)
 	}
-	return serve.Run(ctx, o)
+	return service.Run(ctx, o)
 }
 
 // servedCluster returns the cluster for package serve.
-func servedCluster(ctx context.Context, t *wiring.Target, moments *momentLog) (serve.Cluster, error) {
+func servedCluster(ctx context.Context, t *wiring.Target, moments *momentLog) (service.Cluster, error) {
 	name := t.Cluster.Name
 	repo, err := t.WithLog(t.Log().With("cluster", name)).Repository(ctx)
 	if err != nil {
-		return serve.Cluster{}, err
+		return service.Cluster{}, err
 	}
-	return serve.Cluster{
+	return service.Cluster{
 		Config: t.Cluster, Check: t.CheckTarget(), Repository: repo, Spool: t.Spool(),
 		Defrag: func(ctx context.Context, log *slog.Logger, repo *repository.Repository) (defrag.Report, error) {
 			return restore.DefragScheduled(ctx, t, log, repo)

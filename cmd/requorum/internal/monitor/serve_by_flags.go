@@ -14,18 +14,18 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/history"
-	"github.com/requorum/requorum/internal/serve"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/service"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/repository"
 )
 
 // serveByFlags serves the cluster that flags describe. It ends with a refusal as soon as it finds that a configuration
 // has begun these backups, or that they are encrypted and its own would not be.
-func serveByFlags(ctx context.Context, env *wiring.Env, f serveFlags, name string, o serve.Options) error {
+func serveByFlags(ctx context.Context, env *wiring.Env, f serveFlags, name string, o service.Options) error {
 	t, err := f.target(env, name)
 	if err != nil {
 		return err
@@ -61,7 +61,7 @@ func serveByFlags(ctx context.Context, env *wiring.Env, f serveFlags, name strin
 	o.Complete = t.WithSource
 	o.Load = func() (*config.Config, error) { return t.Config, nil }
 	o.Open = func(ctx context.Context, _ *config.Config, _ *config.Cluster,
-		stores map[string]storage.Store) (serve.Cluster, error) {
+		stores map[string]storage.Store) (service.Cluster, error) {
 		own := *t
 		own.Stores = stores
 		served, err := servedCluster(ctx, &own, &moments)
@@ -69,7 +69,7 @@ func serveByFlags(ctx context.Context, env *wiring.Env, f serveFlags, name strin
 		return served, err
 	}
 
-	err = serve.Run(ctx, o)
+	err = service.Run(ctx, o)
 	if cause := context.Cause(ctx); errors.As(cause, new(agents.Refusal)) {
 		return cause
 	}

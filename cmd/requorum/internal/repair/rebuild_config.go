@@ -13,13 +13,13 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/network"
 	"github.com/requorum/requorum/internal/setting"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/setup"
 )
 
 // This file gives a repair the configuration from a store, or the one that an earlier call has recovered.

@@ -11,17 +11,17 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
-	"github.com/requorum/requorum/internal/repair"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/repair"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/setup"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

@@ -12,14 +12,14 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/network"
-	"github.com/requorum/requorum/internal/repair"
 	"github.com/requorum/requorum/internal/setting"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/repair"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/setup"
 )
 
 // This file brings the cluster to new machines, before the ordinary repair checks the result.

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/internal/repair"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/repair"
+	"github.com/requorum/requorum/setup"
 )
 
 // This file asks about the service before a rebuild, and starts it afterwards.

@@ -13,16 +13,16 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/internal/repair"
-	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/repair"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/setup"
 )
 
 type repairFlags struct {

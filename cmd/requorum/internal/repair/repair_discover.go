@@ -10,7 +10,7 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/disk"
@@ -18,7 +18,7 @@ import (
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/setup"
 )
 
 // discoverUnlessConfigured makes the cluster of this machine that of the call, if there is no configuration. It writes

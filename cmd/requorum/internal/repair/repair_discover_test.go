@@ -11,7 +11,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/setup"
 )
 
 func TestSearchWithoutEtcdOffersEachWayOut(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/setup"
 )
 
 // This file keeps a repair by flags from taking the etcd of this machine for the cluster in the store.

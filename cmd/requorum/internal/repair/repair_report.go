@@ -11,16 +11,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
-	"github.com/requorum/requorum/internal/repair"
+	"github.com/requorum/requorum/repair"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/repository"
 )

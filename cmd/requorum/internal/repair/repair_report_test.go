@@ -7,11 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/diagnosis"
-	"github.com/requorum/requorum/internal/repair"
+	"github.com/requorum/requorum/repair"
 )
 
 // The last line says that etcd serves if only a machine is off, but not if it also takes no writes.

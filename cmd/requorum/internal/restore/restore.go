@@ -13,8 +13,8 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/archive"
-	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"

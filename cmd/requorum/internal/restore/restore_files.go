@@ -14,13 +14,13 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/archive"
-	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/internal/repair"
 	"github.com/requorum/requorum/internal/setting"
+	"github.com/requorum/requorum/repair"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/restore"

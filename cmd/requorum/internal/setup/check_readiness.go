@@ -10,10 +10,10 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/diagnosis"
-	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/restore/ssh"
+	"github.com/requorum/requorum/setup"
 )
 
 // NewCheckReadinessCommand returns the hidden command of requorum-readiness.service.

@@ -13,11 +13,11 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/drill"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/setup"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

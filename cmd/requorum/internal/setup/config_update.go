@@ -12,7 +12,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/setup"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

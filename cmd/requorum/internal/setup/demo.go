@@ -14,17 +14,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/backup/capture"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/demo"
 	"github.com/requorum/requorum/cmd/requorum/internal/keys"
 	restorecmd "github.com/requorum/requorum/cmd/requorum/internal/restore"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/capture"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/demo"
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/setup"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

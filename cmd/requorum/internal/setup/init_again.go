@@ -8,12 +8,12 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/process"
 	"github.com/requorum/requorum/internal/setting"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/setup"
 )
 
 func lacksMembers(cl *config.Cluster) bool {

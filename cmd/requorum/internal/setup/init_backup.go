@@ -11,8 +11,8 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/backups"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/config"
+	"github.com/requorum/requorum/setup"
 )
 
 // firstBackup checks the configuration, has a backup taken with it, and prints what to do next. If a service is

@@ -5,8 +5,8 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/config"
+	"github.com/requorum/requorum/setup"
 )
 
 const cronQuestion = `With cron, a restore can lose up to an hour of writes.

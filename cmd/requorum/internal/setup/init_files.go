@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/archive"
-	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/setup"
 )
 
 // This file has what init writes beside the configuration, and what it tests before.

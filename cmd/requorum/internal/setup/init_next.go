@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/config"
+	"github.com/requorum/requorum/setup"
 )
 
 // This file has the last lines of init.

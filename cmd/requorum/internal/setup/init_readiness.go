@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/diagnosis"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/setup"
 )
 
 var errNotReady = errors.New("backups are taken, but a restore would not work as it should; config check shows why")

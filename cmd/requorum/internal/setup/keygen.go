@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/archive"
-	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/setup"
 )
 
 func NewKeygenCommand(a *cli.App) *cobra.Command {

@@ -8,12 +8,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/process"
-	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/restore/ssh"
+	"github.com/requorum/requorum/setup"
 )
 
 // AddDataDir adds --data-dir, for the search on this machine.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/archive"
-	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/timeout"

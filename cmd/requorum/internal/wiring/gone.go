@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/internal/repair"
 	"github.com/requorum/requorum/internal/setting"
+	"github.com/requorum/requorum/repair"
 )
 
 // ApplyGone adds the flags for which --gone stands, and says what it gives up.

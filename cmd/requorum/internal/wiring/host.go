@@ -8,10 +8,10 @@ import (
 	"sync"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/process"
 	"github.com/requorum/requorum/internal/progress"
-	"github.com/requorum/requorum/internal/repair"
+	"github.com/requorum/requorum/repair"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 )
 
 // TestHostSettings shows that ssh evaluates the settings of all hosts at the same time, once for each host.

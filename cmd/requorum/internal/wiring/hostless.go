@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/restore"

@@ -6,12 +6,12 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
-	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/setup"
 )
 
 // This file keeps a restore from losing later writes: those under the other one of the names default and etcd, and

@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/setup"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )

@@ -7,11 +7,11 @@ import (
 	"net"
 	"slices"
 
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/setting"
-	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/restore/ssh"
+	"github.com/requorum/requorum/setup"
 )
 
 // This file tells package etcd which addresses the user has chosen, because only these allow a password over http.

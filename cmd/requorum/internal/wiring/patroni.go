@@ -17,13 +17,13 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/network"
-	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/internal/timeout"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
+	"github.com/requorum/requorum/setup"
 )
 
 // This file has all that the commands know of Patroni: its flags, and how the machines of its nodes are read.

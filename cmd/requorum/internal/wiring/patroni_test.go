@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/agents/patroni"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/setting"
 )
 

@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/archive"
-	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/history"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/setup"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/embedded"
 	"github.com/requorum/requorum/internal/message"

@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/requorum/requorum/internal/repair"
+	"github.com/requorum/requorum/repair"
 )
 
 // SiteOf returns the ways of a rebuild to the machines of the cluster. It opens no connection.

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/internal/repair"
 	"github.com/requorum/requorum/internal/setting"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/repair"
 	"github.com/requorum/requorum/restore/local"
+	"github.com/requorum/requorum/setup"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )

@@ -1,3 +1,0 @@
-// Package serve is the service, requorum serve. It runs the scheduled jobs of each cluster, watches the clusters,
-// raises alerts, and serves the status page, the HTTP API and the Prometheus metrics. DESIGN.md has its rules.
-package serve

@@ -1,0 +1,222 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/check"
+	"github.com/requorum/requorum/config"
+	"github.com/requorum/requorum/internal/archive"
+	"github.com/requorum/requorum/internal/diagnosis"
+	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/repair/defrag"
+	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// A Cluster is a configured cluster with the functions that reach it and its stores.
+type Cluster struct {
+	Config     *config.Cluster
+	Check      check.Target // also for watching
+	Repository *repository.Repository
+	Spool      backup.Spool
+
+	// Agents returns the configured agents, and those for programs that are not configured.
+	Agents func() ([]agents.Configured, error)
+	// Observed receives each observation of the cluster that the service accepts.
+	Observed func(diagnosis.Survey)
+	// Take takes a backup under the id of a run, unless a restore holds the cluster.
+	Take func(ctx context.Context, log *slog.Logger, run string) (backup.Result, error)
+	// Guard is asked before each backup and each expiry, and can be nil. A refusal prevents both. Any other error
+	// prevents only the expiry, because one store that fails must not stop the backups to another.
+	Guard func(context.Context) error
+	// ExpireOptions returns the options of retention in a repository.
+	ExpireOptions func(*repository.Repository) backup.ExpireOptions
+	// Defrag is [defrag.RunScheduled].
+	Defrag func(context.Context, *slog.Logger, *repository.Repository) (defrag.Report, error)
+	// Drill rehearses a restore.
+	Drill Work
+	// LastDrill is [clusterJobs.Drilled].
+	LastDrill func(context.Context) (*LastDrill, error)
+	// Rows returns backups in the form in which the API lists them.
+	Rows func([]catalog.Snapshot) any
+}
+
+// clusterWork makes the work of the service for one cluster.
+type clusterWork struct {
+	Cluster
+	program  Options
+	events   *events
+	wentBack *atomic.Bool // capture has recorded that, and the watcher does not know it yet
+
+	leaderless *atomic.Pointer[[]message.Finding] // the agents that the watcher reports as without a leader
+
+	listed    chan *history.History // for capture; see [clusterJobs.Listed]
+	histories *histories
+	caches    map[string]*archive.CachedStore // by store
+	progress  *runProgress
+	lineEnds  *atomic.Pointer[lineEnds]
+	interval  time.Duration // between observations
+}
+
+// clusters returns the clusters of a configuration for the service. They share the open stores.
+func (s *server) clusters(ctx context.Context, cfg *config.Config) ([]clusterJobs, error) {
+	stores := map[string]storage.Store{}
+	caches := map[string]*archive.CachedStore{}
+	for name, st := range cfg.Stores {
+		opened, err := st.OpenRetrying(ctx)
+		if err != nil {
+			return nil, err
+		}
+		caches[name] = archive.NewCachedStore(s.events.metrics.Store(name, opened))
+		stores[name] = caches[name]
+	}
+	var all []clusterJobs
+	var allOpened []Cluster
+	for _, cl := range cfg.Sorted() {
+		opened, err := s.Open(ctx, cfg, cl, stores)
+		var c clusterJobs
+		if err == nil {
+			c, err = clusterWork{Cluster: opened, program: s.Options, events: s.events, wentBack: new(atomic.Bool),
+				listed: make(chan *history.History, 1), histories: &histories{backups: opened.Repository},
+				caches: caches, leaderless: new(atomic.Pointer[[]message.Finding])}.serviceCluster(cfg)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("cluster %s: %w", cl.Name, err)
+		}
+		all, allOpened = append(all, c), append(allOpened, opened)
+	}
+	s.opened.Store(&allOpened)
+	return all, nil
+}
+
+// serviceCluster returns the cluster for the service, with the functions that do its work.
+func (c clusterWork) serviceCluster(cfg *config.Config) (clusterJobs, error) {
+	cl, repo := c.Config, c.Repository
+	if cl.IsOutOfReach() {
+		return clusterJobs{}, errors.New("serve needs endpoints: add them, or run backup --from-file, expire and check " +
+			"from cron, with a configuration of their own")
+	}
+	c.progress, c.interval = newRunProgress(), time.Duration(cfg.Serve.Watch)
+	c.lineEnds = new(atomic.Pointer[lineEnds])
+	c.Check.Objectives = cl.ServiceObjectives()
+	var revision atomic.Int64 // of the last observation
+	observed := c.Observed
+	c.Observed = func(o diagnosis.Survey) {
+		revision.Store(o.Revision)
+		observed(o)
+	}
+	jobs, err := c.jobs()
+	if err != nil {
+		return clusterJobs{}, err
+	}
+	settings, err := settingsHash(cfg, cl)
+	if err != nil {
+		return clusterJobs{}, err
+	}
+	var capturer capturer
+	if cl.Capture > 0 {
+		capturer = c.capture
+	}
+	return clusterJobs{
+		Capture: capturer,
+		Listed:  c.share,
+		Drilled: c.LastDrill,
+		Readiness: func(ctx context.Context, h *history.History) (*diagnosis.Readiness, error) {
+			return c.Check.LastReadiness(ctx, c.Check.Glance(ctx, repo, h))
+		},
+		RPO:  time.Duration(cl.Objectives.RPO),
+		Name: cl.Name, Settings: settings, Repository: repo, Jobs: jobs,
+		Jitter: time.Duration(cl.Schedules.Jitter), Deadline: time.Duration(cl.Schedules.Deadline),
+		Interval: c.interval,
+		// One observation sends each request to all members at once, but asks one after the other for the member list.
+		// A member that hangs costs the whole timeout, and some seconds to find out why.
+		Patience: time.Duration(max(len(cl.Endpoints), 3)+3) * (time.Duration(cl.Snapshot.DialTimeout) +
+			3*time.Second),
+		Watch: c.watch,
+		Judge: func(now time.Time, s Stored) []message.Finding {
+			c.lineEnds.Store(new(findLineEnds(s)))
+			s.Verdicts, s.Revision = check.OpenVerdicts(s.Restores, s.Snaps), revision.Load()
+			if s.Drill != nil {
+				s.LastDrill = s.Drill.Time
+			}
+			s.allowForCapture(now, 2*time.Duration(cl.Capture)+capturePatience)
+			all := s.Judge(cl.Name, now, c.Check.Objectives)
+			// The service itself reports the stores that do not answer, once for all clusters.
+			if len(repository.StoreErrors(errors.Join(s.SnapsErr, s.HoldsErr))) > 0 {
+				all = slices.DeleteFunc(all, func(p message.Finding) bool { return p.Name == Stores })
+			}
+			all = serviceProblems(cl.Name, append(all, s.defects.raised()...))
+			hasStalled := c.progress.hasStalled(s)
+			for i, p := range all {
+				all[i].Quiet = p.Name == check.ProblemHeld && !hasStalled
+			}
+			return all
+		},
+		Unproven: func(r catalog.Run) bool { return check.DescribeUnproven(r, nil, nil) != "" },
+		List: func(ctx context.Context) (any, error) {
+			h := history.Load(ctx, repo)
+			if h.Warn(c.program.Log.With("cluster", cl.Name)); h.SnapsErr != nil && len(h.Snaps) == 0 {
+				return nil, h.SnapsErr
+			}
+			return c.Rows(h.Snaps), nil
+		},
+		Schedules: func(ctx context.Context, next int) (any, error) { return Upcoming(ctx, cl, repo, time.Now(), next) },
+		Check: func(ctx context.Context) (any, error) {
+			c.forget("")
+			return check.Run(ctx, c.watchedTarget(), 0)
+		},
+	}, nil
+}
+
+// share implements [clusterJobs.Listed].
+func (c clusterWork) share(h *history.History) {
+	c.histories.share(h)
+	select {
+	case c.listed <- h:
+	default:
+	}
+}
+
+// forget makes the next read of each object of the cluster below a prefix go to its store.
+func (c clusterWork) forget(prefix string) {
+	path := cmp.Or(c.Repository.Options().Path, c.Config.Name)
+	for _, store := range c.Config.Stores {
+		c.caches[store].Forget(path + "/" + prefix)
+	}
+}
+
+// settingsHash returns a hash that changes with any setting of the cluster, and with the secrets and authorities
+// that clients read from files when they are made.
+func settingsHash(cfg *config.Config, cl *config.Cluster) (string, error) {
+	h := sha256.New()
+	add := func(v any) error {
+		text, err := json.Marshal(v)
+		h.Write(text)
+		return err
+	}
+	err := errors.Join(add(cl), add(cfg.SpoolDir), add(cfg.AllowTmpfsSpool), add(cfg.Serve.Watch))
+	_, _ = io.WriteString(h, cl.Password.Reveal()+cfg.FilesHash(cl))
+	for _, name := range cl.Stores {
+		st := cfg.Stores[name]
+		secrets, secretErr := st.Secrets()
+		err = errors.Join(err, add(st), secretErr)
+		_, _ = io.WriteString(h, strings.Join(secrets, "\n"))
+	}
+	return hex.EncodeToString(h.Sum(nil)), err
+}

@@ -1,0 +1,54 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/check"
+	"github.com/requorum/requorum/internal/diagnosis"
+	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// An endpointWatch tells wrong endpoints from an outage, as long as no endpoint has ever answered.
+type endpointWatch struct {
+	repo        *repository.Repository
+	typed       []string
+	hasAnswered bool
+
+	isLookedUp  bool
+	areUnproven bool // no backup shows that the endpoints are right
+}
+
+// update adds to the problem of a lost quorum that the endpoints may be its cause.
+func (e *endpointWatch) update(ctx context.Context, out *Observation, o diagnosis.Survey) {
+	e.hasAnswered = e.hasAnswered || o.Answered()
+	if e.hasAnswered || !out.Down {
+		return
+	}
+
+	if !e.isLookedUp {
+		ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a store that hangs must not delay the alert
+		defer cancel()
+		manifest, err := history.Load(ctx, e.repo).LatestManifest(ctx)
+		e.isLookedUp, e.areUnproven = true, errors.Is(err, fs.ErrNotExist) || err == nil && !e.areIn(manifest)
+	}
+	for i, p := range out.Problems {
+		if e.areUnproven && p.Name == check.ProblemQuorum {
+			out.Problems[i].First = "check the endpoints: none has answered yet, and no backup shows that they are right"
+		}
+	}
+}
+
+// areIn reports whether a backup names one of the endpoints.
+func (e *endpointWatch) areIn(manifest catalog.Manifest) bool {
+	isTyped := func(u string) bool { return slices.Contains(e.typed, u) }
+	return manifest.Member != nil && isTyped(manifest.Member.Endpoint) ||
+		slices.ContainsFunc(manifest.Members, func(m catalog.Member) bool {
+			return slices.ContainsFunc(m.ClientURLs, isTyped)
+		})
+}

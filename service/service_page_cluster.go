@@ -1,0 +1,108 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+//go:embed cluster.html
+var clusterText string
+
+// clusterView is what the page of a cluster shows.
+type clusterView struct {
+	Now    time.Time
+	Down   string // see [Status]
+	Card   card
+	Stored Stored // zero if the stores have not been listed
+
+	// The newest come first.
+	Backups                    []catalog.Snapshot
+	Failures, Restores, Drills []event
+
+	OlderFailures int // how many are not shown
+	DrillsError   error
+}
+
+// clusterPage shows the state and the problems of a cluster, and then its past.
+func (a api) clusterPage(w http.ResponseWriter, r *http.Request) {
+	u, err := a.Service.unit(r.PathValue("cluster"))
+	if err != nil {
+		writeError(w, statusOf(err), err.Error(), "")
+		return
+	}
+	c, _ := u.configuration()
+	var v clusterView
+	v.Drills, v.DrillsError = u.drillEvents(r.Context(), c.Repository)
+	s := a.status()
+	v.Now, v.Down = s.Now, s.Down
+	v.Card = s.detailedCard(c.Name)
+	if stored := u.current().Stored; stored != nil {
+		v.Stored = *stored
+		if s.Now.Sub(stored.At) > retryInterval { // the next refresh shows what people have done by hand
+			signal(u.listNow)
+		}
+	}
+	v.Backups = slices.Clone(v.Stored.Snaps)
+	slices.SortFunc(v.Backups, func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
+	v.Restores, v.Failures = restoreEvents(c, v.Stored.Restores), u.failureEvents(v.Stored.failures, s.Now)
+	if n := len(v.Failures); n > shownFailures {
+		v.Failures, v.OlderFailures = v.Failures[:shownFailures], n-shownFailures
+	}
+	page, err := s.render(clusterText, v)
+	if err != nil {
+		a.Service.o.Log.Error("cannot create the page of a cluster", "cluster", c.Name, "error", err)
+		writeError(w, http.StatusInternalServerError, "cannot create the page", "see the log of the service")
+		return
+	}
+	writePage(w, page)
+}
+
+// detailedCard returns a cluster for its own page, which also shows the problem of its stores, and every runbook.
+func (s Status) detailedCard(cluster string) card {
+	c := card{ClusterState: s.cluster(cluster)}
+	alerts := s.problemsOf(cluster)
+	for _, a := range s.problemsOf("") { // the service reports each store once for all clusters
+		if a.Name == Stores && c.hasStoreProblem() {
+			alerts = append(alerts, a)
+		}
+	}
+
+	c.Problems = s.groupByCause(alerts)
+	for i := range c.Problems {
+		c.Problems[i].IsRunbookOpen = true
+	}
+	return c
+}
+
+// drillPage shows the stored report of a drill.
+func (a api) drillPage(w http.ResponseWriter, r *http.Request) {
+	u, err := a.Service.unit(r.PathValue("cluster"))
+	if err != nil {
+		writeError(w, statusOf(err), err.Error(), "")
+		return
+	}
+	c, _ := u.configuration()
+	ctx, cancel := context.WithTimeout(r.Context(), smallTimeout)
+	defer cancel()
+	all, err := c.Repository.Drills(ctx)
+	i := slices.IndexFunc(all, func(d repository.StoredDrill) bool { return d.ID == r.PathValue("drill") })
+	if i < 0 {
+		err = cmp.Or(err, fmt.Errorf("cluster %s has no drill %q", c.Name, r.PathValue("drill")))
+		writeError(w, http.StatusNotFound, err.Error(), "requorum drills "+c.Name)
+		return
+	}
+	page, err := c.Repository.DrillFile(ctx, all[i].Drill, catalog.DrillHTML, "")
+	if err != nil {
+		writeError(w, http.StatusBadGateway, err.Error(), "")
+		return
+	}
+	writePage(w, page)
+}

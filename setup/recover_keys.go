@@ -1,0 +1,176 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/config"
+	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// RecoveredKeys are the key files of a recovered configuration.
+type RecoveredKeys struct {
+	IdentityFile string          // can be empty
+	NewSigner    config.Signer   // of a signing key that was created for this machine, or ""
+	Signers      []config.Signer // all that the configuration has
+
+	givenIdentity string // the file that the person gave, or ""
+	identityCopy  []byte // the text of IdentityFile, if it is a copy for the service
+	signingFile   string // to write, or ""
+	signingKey    SigningKey
+
+	passwordFile, password string // empty unless the file is new
+}
+
+// Write writes the key files. The identity file changes only if the signing key is new.
+func (k RecoveredKeys) Write() (err error) {
+	if k.identityCopy != nil {
+		err = disk.WriteNew(k.IdentityFile, k.identityCopy)
+	}
+	if k.passwordFile != "" {
+		err = errors.Join(err, disk.WriteNew(k.passwordFile, []byte(k.password)))
+	}
+	if k.signingFile != "" {
+		err = errors.Join(err, disk.WriteNew(k.signingFile, k.signingKey.PEM))
+	}
+	if err == nil && k.NewSigner != "" {
+		_, _ = ReadSignerRecord(k.IdentityFile).Add(k.signingKey) // the person gets the signer instead
+	}
+	return err
+}
+
+// DescribeNewSigner returns what a person must save so that a later recovery trusts the backups of this machine.
+func DescribeNewSigner(identityFile string, signer config.Signer) string {
+	record := ReadSignerRecord(identityFile)
+	if !record.Names(signer) {
+		return "Keep the new signer beside your key, and give it to a recovery with --signer: " + string(signer)
+	}
+
+	verb := "names"
+	if record.hasKeyOf(signer) {
+		verb = "contains"
+	}
+	return "Copy " + identityFile + " to its safe place again, and keep the earlier copy. The file now " + verb +
+		" the key that signs new backups."
+}
+
+// recoverIdentity sets identity_file. The service gets a copy beside its configuration, where it may read.
+func (r Recovery) recoverIdentity(keys map[string]any, files *RecoveredKeys) {
+	if r.IdentityFile == nil {
+		return
+	}
+	given := string(r.Cluster.IdentityFile)
+	files.givenIdentity = given
+	if ServiceFor(r.To) != nil {
+		files.IdentityFile = UnusedPath(filepath.Join(filepath.Dir(r.To), "requorum"), ".key")
+		files.identityCopy = r.IdentityFile.Text
+	} else if info, err := os.Stat(given); err == nil && info.Mode().IsRegular() { // no pipe
+		files.IdentityFile = given
+	}
+	if files.IdentityFile != "" {
+		keys["identity_file"] = strings.ReplaceAll(files.IdentityFile, "$", "$$")
+	}
+}
+
+// recoverPassword replaces a password file that this machine lacks, if the person has the password of the same user.
+func (r Recovery) recoverPassword(keys map[string]any, files *RecoveredKeys) {
+	file, _ := keys["password_file"].(string)
+	if file == "" || r.hasFile(file) || r.Password == "" || keys["username"] != r.Username || r.To == "-" {
+		return
+	}
+	files.passwordFile, files.password = UnusedPath(filepath.Join(filepath.Dir(r.To), "requorum"), ".password"), r.Password
+	keys["password_file"] = filepath.Base(files.passwordFile)
+	r.Note("%s gets the password of ETCDCTL_USER", files.passwordFile)
+}
+
+// locate returns the path of a file that the configuration names.
+func (r Recovery) locate(path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(filepath.Dir(r.To), path)
+}
+
+// hasFile reports whether a file that the configuration names is on this machine.
+func (r Recovery) hasFile(path string) bool {
+	info, err := os.Stat(r.locate(path))
+	return err == nil && !info.IsDir()
+}
+
+// hasSigningKey reports whether this machine has the signing key that the configuration names. A file of that name can
+// be the key of another cluster.
+func (r Recovery) hasSigningKey(path string) bool {
+	key, err := ReadSigningKey(r.locate(path))
+	if err != nil || len(r.Cluster.Signers) == 0 {
+		return r.hasFile(path)
+	}
+	return slices.Contains(r.Cluster.Signers, key.Signer)
+}
+
+// recoverSigners gives a cluster the signers that the person gave, and a signing key, because an unsigned backup would
+// look like that of an intruder. The key is new only if no trusted one is found.
+func (r Recovery) recoverSigners(ctx context.Context, m catalog.Manifest, keys map[string]any,
+	files *RecoveredKeys) (err error) {
+	signers := r.Cluster.Signers
+	if path, _ := keys["signing_key_file"].(string); !r.hasSigningKey(path) {
+		if len(signers) > 0 && r.To != "-" {
+			key, isFound := r.findSigningKey(ctx, m, keys)
+			if !isFound {
+				key, err = NewSigningKey()
+				files.NewSigner, signers = key.Signer, append(signers, key.Signer)
+			}
+			files.signingKey, files.signingFile = key, SigningKeyPath(r.To)
+			keys["signing_key_file"] = filepath.Base(files.signingFile)
+		} else {
+			delete(keys, "signing_key_file")
+		}
+	}
+	if len(signers) > 0 {
+		keys["signers"], files.Signers = signers, signers
+	} else if keys["signers"] != nil {
+		r.Note("warning: its signers are left out, so no signature is checked: give --signer")
+		delete(keys, "signers")
+	}
+	return err
+}
+
+// findSigningKey returns a trusted key from the identity file, or else from the Secret of the Helm chart. Without an
+// identity file it finds none, so that a machine that only backs up never gets the key of another machine.
+func (r Recovery) findSigningKey(ctx context.Context, m catalog.Manifest,
+	keys map[string]any) (_ SigningKey, isFound bool) {
+	if r.IdentityFile == nil {
+		return SigningKey{}, false
+	}
+
+	trusted := keepListed(r.Cluster.Signers, keys)
+	key, isFound := chooseSigningKey(signingKeysIn(r.IdentityFile.Text), trusted)
+	if isFound || keys["statefulset"] != nil || !mayBeKubernetes(m, keys) { // a StatefulSet has no Secret of its chart
+		return key, isFound
+	}
+
+	secrets, err := r.readChartKeys(ctx, m)
+	if err != nil {
+		r.Note("warning: cannot look for the signing key of the Helm chart in the backup: %v", err)
+	}
+	return chooseSigningKey(secrets, trusted)
+}
+
+// keepListed returns those signers that the stored keys of a cluster list too. The others were revoked, or belong to
+// another cluster, so its other machines would reject their backups. A list with variables excludes no signer.
+func keepListed(signers []config.Signer, keys map[string]any) []config.Signer {
+	written, _ := keys["signers"].([]any)
+	listed := make([]config.Signer, len(written))
+	for i, value := range written {
+		if text, _ := value.(string); listed[i].UnmarshalText([]byte(text)) != nil {
+			return signers
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(signers), func(s config.Signer) bool {
+		return len(listed) > 0 && !slices.Contains(listed, s)
+	})
+}

@@ -1,0 +1,102 @@
+package setup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/requorum/requorum/config"
+	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/message"
+)
+
+// This file has the configuration that repair writes if there is none. The next repair writes it again from what it
+// finds, unless a person has edited it.
+
+func repairFile(f config.Flags) string {
+	return filepath.Join(RepairDir(f.SpoolDir), f.Cluster+".yaml")
+}
+
+const checksumMark = "# checksum of the lines above: "
+
+func withChecksum(text []byte) []byte {
+	return fmt.Appendf(bytes.Clone(text), "%s%08x\n", checksumMark, crc32.ChecksumIEEE(text))
+}
+
+// IsWrittenForRepair reports whether repair has written a configuration, and no one has edited it.
+func IsWrittenForRepair(file string) bool {
+	text, err := disk.ReadFile(file)
+	return err == nil && isUnedited(text)
+}
+
+func isUnedited(text []byte) bool {
+	written, _, _ := bytes.Cut(text, []byte(checksumMark))
+	return bytes.Equal(withChecksum(written), text)
+}
+
+// WriteForRepair writes a configuration and creates its store, both beside the spool of the flags, and returns the
+// file. The error is a [ChoiceError] if a person must complete the file. The caller has asked [FindEditedRepair].
+func (c *Cluster) WriteForRepair(f config.Flags, host string) (string, error) {
+	dir := RepairDir(f.SpoolDir)
+	store, file := filepath.Join(dir, "backups"), repairFile(f)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o755), os.MkdirAll(store, 0o700)); err != nil {
+		return "", err
+	}
+	f.Stores = []string{(&url.URL{Scheme: "file", Path: store}).String()}
+	if f.Password != "" {
+		f.PasswordFile = filepath.Join(dir, f.Cluster+".password")
+		if err := disk.Replace(f.PasswordFile, []byte(f.Password), disk.ShareWithGroup); err != nil {
+			return "", err
+		}
+	}
+	d := c.Draft(f, host)
+	d.isForRepair = true
+	if err := disk.Replace(file, withChecksum([]byte(d.Text())), disk.ShareWithGroup); err != nil || d.Complete() {
+		return file, err
+	}
+	return "", askToComplete(file, f.Cluster)
+}
+
+func askToComplete(file, cluster string) error {
+	return ChoiceError("it is unknown how every member is started: complete members in " + file + ", then: " +
+		message.QuoteCommand("requorum", "-c", file, "repair", cluster))
+}
+
+// FindEditedRepair returns the configuration of an earlier repair under the name in the flags if a person has edited
+// it, or else "". The files of earlier versions have no checksum, and count as edited. The error is a [ChoiceError] if
+// the file lacks members, or has none of found, which can be nil.
+func FindEditedRepair(f config.Flags, found *Cluster) (string, error) {
+	file := repairFile(f)
+	text, err := disk.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	} else if err != nil {
+		return "", err
+	}
+	if isUnedited(text) {
+		return "", nil
+	}
+	cfg, err := config.ParseTolerant(file, text, os.LookupEnv)
+	if err != nil {
+		return "", err
+	}
+	cl, err := cfg.Cluster(f.Cluster)
+	if err != nil {
+		return "", err
+	}
+	isConfigured := func(m foundMember) bool { return slices.ContainsFunc(cl.Members, m.hasPeerURL) }
+	switch {
+	case len(cl.Members) == 0:
+		return "", askToComplete(file, f.Cluster)
+	case found != nil && !slices.ContainsFunc(found.members, isConfigured):
+		return "", ChoiceError(file + " was edited, and has other members: give this cluster another name, as in " +
+			"requorum repair NAME, or remove the file")
+	}
+	return file, nil
+}

@@ -1,0 +1,132 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/requorum/requorum/config"
+	"github.com/requorum/requorum/internal/setting"
+	"github.com/requorum/requorum/restore/ssh"
+)
+
+// This file has the daily check of readiness, which a timer of the package runs as root.
+
+const (
+	timerUnit = "requorum-readiness.timer"
+	checkUnit = "requorum-readiness.service"
+	// TimerAge is the objective for a timer that runs once a day, with room for a reboot and a long check.
+	TimerAge = "36h"
+)
+
+// IsTimerEnabled reports whether the daily check is enabled.
+func IsTimerEnabled(ctx context.Context) bool {
+	_, err := systemctlFor(ctx, timerUnit, "is-enabled")
+	return err == nil
+}
+
+// Exit codes of the daily check.
+const (
+	TimerFindsProblems = 3
+	TimerIsKeptOut     = 14 // it can log in on no other machine
+)
+
+// ErrTimerFindsProblems means that the daily check has run, and that a restore would not work for it.
+var ErrTimerFindsProblems = errors.New("a restore would not work for it")
+
+// TryDailyCheck runs the check once as the timer does, and waits for its end.
+func TryDailyCheck(ctx context.Context) error {
+	_, err := systemctlFor(ctx, checkUnit, "start")
+	if err == nil {
+		return nil
+	}
+
+	shown, _ := systemctlFor(ctx, checkUnit, "show", "--value", "--property=ExecMainStatus") // else it is unknown
+	switch strings.TrimSpace(shown) {
+	case strconv.Itoa(TimerFindsProblems):
+		return ErrTimerFindsProblems
+	case strconv.Itoa(TimerIsKeptOut):
+		return errors.New("it cannot log in on the members")
+	}
+	return fmt.Errorf("it has failed: %w", err)
+}
+
+// EnableTimer enables the daily check.
+func EnableTimer(ctx context.Context, cfg *config.Config) error {
+	if err := RefuseChangeable(cfg); err != nil {
+		return err
+	}
+	_, err := systemctlFor(ctx, timerUnit, "enable", "--now")
+	return err
+}
+
+// AddTimerObjective gives a cluster the objective [TimerAge]. The file keeps its time, because the objective is no
+// reason for another backup; see [FindCurrentBackup].
+func AddTimerObjective(ctx context.Context, cfg *config.Config, cl *config.Cluster) error {
+	before, err := os.Stat(cfg.File)
+	if err != nil {
+		return err
+	}
+
+	err = editFile(cfg.File, func(text []byte) ([]byte, error) {
+		edit := config.NewEdit(text, cl.Name)
+		edit.SetInner("objectives", "readiness_age", TimerAge)
+		return edit.Text()
+	})
+	if err != nil {
+		return err
+	}
+
+	_, err = ReloadService(ctx, cfg.File)
+	return errors.Join(err, os.Chtimes(cfg.File, time.Time{}, before.ModTime()))
+}
+
+// IsKeptOut reports whether some of the hosts refuse the login, and none accepts it. A silent host does neither.
+func IsKeptOut(ctx context.Context, hosts []*ssh.Host) bool {
+	isAccepted, isRefused := tryLogins(ctx, hosts)
+	return isRefused && !isAccepted
+}
+
+// tryLogins reports whether any of the hosts accepts the login, and whether any refuses it.
+func tryLogins(ctx context.Context, hosts []*ssh.Host) (isAccepted, isRefused bool) {
+	ctx, cancel := context.WithTimeout(ctx, HostTimeout)
+	defer cancel()
+
+	failures := make([]error, len(hosts))
+	var logins sync.WaitGroup
+	for i, host := range hosts {
+		logins.Go(func() { failures[i] = host.Check(ctx) })
+	}
+	logins.Wait()
+
+	isRefusal := func(err error) bool { return isKeptOut(err) && !errors.Is(err, context.DeadlineExceeded) }
+	return slices.Contains(failures, nil), slices.ContainsFunc(failures, isRefusal)
+}
+
+// RefuseChangeable returns an error if another user can change a configuration, or a file by which it runs programs on
+// this machine. The daily check would run that user's commands as root.
+func RefuseChangeable(cfg *config.Config) error {
+	files := []string{absolute(cfg.File), config.EnvironmentFile(cfg.File), string(cfg.SSH.Config)}
+	files = append(files, setting.Texts(cfg.SSH.Binaries)...)
+	for _, cl := range cfg.Sorted() {
+		files = append(files, string(cl.EtcdBinary))
+		if cl.StatefulSet != nil {
+			files = append(files, string(cl.StatefulSet.Kubeconfig))
+		}
+		for _, m := range cl.Members {
+			if m.Host.Local() {
+				files = append(files, findScripts(m.Service.Status)...)
+			}
+		}
+	}
+
+	found, err := findChangeable(files)
+	return cmp.Or(err, found.refusal(""))
+}
