@@ -20,6 +20,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/agents/patroni"
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster/names"
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/embedded"
@@ -28,7 +29,6 @@ import (
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/datadir"
-	"github.com/requorum/requorum/setup"
 	"github.com/requorum/requorum/storage/file"
 	"github.com/requorum/requorum/storage/memory"
 	"github.com/requorum/requorum/storage/repository"
@@ -61,7 +61,7 @@ func Backup(ctx context.Context, repo *repository.Repository, config clientv3.Co
 		return etcd.Dial(etcd.Options{Endpoints: config.Endpoints, TLS: config.TLS, Username: config.Username,
 			Password: config.Password, DialTimeout: config.DialTimeout, Memory: memory})
 	}
-	repo, err := forWriting(ctx, repo, setup.FindEncrypted(dial))
+	repo, err := forWriting(ctx, repo, names.FindEncrypted(dial))
 	if err != nil {
 		return backup.Result{}, err
 	}
@@ -167,7 +167,7 @@ func RestoreDataDir(ctx context.Context, repo *repository.Repository, o RestoreO
 // of.
 func refuseLaterWrites(ctx context.Context, repo *repository.Repository, plan restore.Plan) (notes []string, _ error) {
 	o := repo.Options()
-	later, err := setup.Place{Stores: o.Stores, Path: cmp.Or(o.Path, o.Cluster)}.FindLaterWrites(ctx, plan)
+	later, err := names.Place{Stores: o.Stores, Path: cmp.Or(o.Path, o.Cluster)}.FindLaterWrites(ctx, plan)
 	if err != nil {
 		notes = append(notes, err.Error())
 	}

@@ -254,3 +254,21 @@ func (c *Config) derive() {
 		c.addDefaultSchedules(cl)
 	}
 }
+
+// Readable returns what can be read of the configuration that [Find] finds. Without a file, it is empty.
+func Readable(named string) *Config {
+	if path, err := Find(named); err == nil {
+		if cfg, _ := Load(path, os.LookupEnv); cfg != nil {
+			return cfg
+		}
+	}
+	return &Config{}
+}
+
+// CommandPrefix returns how commands that use a configuration file begin.
+func CommandPrefix(named string) string {
+	if found, _ := Find(""); found == named {
+		return "requorum "
+	}
+	return message.QuoteCommand("requorum", "-c", named) + " "
+}

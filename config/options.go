@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
@@ -33,43 +32,6 @@ func (c *Cluster) ChangesFor() time.Duration {
 		return archive.Forever
 	}
 	return time.Duration(c.Retention.Changes)
-}
-
-// HealthThresholds returns the configured thresholds.
-func (c *Cluster) HealthThresholds() check.Thresholds {
-	h := c.Thresholds
-	return check.Thresholds{
-		Margin: h.QuorumMargin, DatabaseWarning: h.DatabaseWarning.Share(),
-		DatabaseCritical: h.DatabaseCritical.Share(),
-		Quota:            int64(h.Quota),
-		Fragmentation:    h.Fragmentation.Share(), Lag: h.Lag, ClockSkew: time.Duration(h.ClockSkew),
-		CertificateWarning:  time.Duration(h.CertificateWarning),
-		CertificateCritical: time.Duration(h.CertificateCritical),
-		LeaderChanges:       h.LeaderChanges, Streak: h.Observations,
-	}
-}
-
-// HealthObjectives returns the objectives for stored backups. The default schedule sets no limit here, because cron may
-// take the backups at any interval.
-func (c *Cluster) HealthObjectives() check.Objectives {
-	o := c.ServiceObjectives()
-	if c.hasDefaultSchedules {
-		o.BackupAge = 0
-	}
-	return o
-}
-
-// ServiceObjectives returns the objectives for the backups of a running serve. Without objectives.rpo, the schedule
-// sets a limit, so that failing backups always become critical.
-func (c *Cluster) ServiceObjectives() check.Objectives {
-	o := check.Objectives{
-		RPO: time.Duration(c.Objectives.RPO), DrillAge: time.Duration(c.Objectives.DrillAge),
-		VerificationAge: time.Duration(c.Thresholds.VerificationAge), ReadinessAge: time.Duration(c.Objectives.ReadinessAge),
-	}
-	if o.RPO == 0 {
-		o.BackupAge = 2 * c.Schedules.Snapshot.Gap()
-	}
-	return o
 }
 
 // IsOutOfReach reports whether the cluster is backed up only from the snapshots of its distribution.
@@ -121,3 +83,6 @@ func (c *Cluster) NewAgents(dial Dialer) ([]agents.Configured, map[string]time.D
 	}
 	return append(all, unconfiguredAgents(all, dial)...), deadlines, errors.Join(errs...)
 }
+
+// HasDefaultSchedules reports whether the configuration sets no schedules.
+func (c *Cluster) HasDefaultSchedules() bool { return c.hasDefaultSchedules }

@@ -114,7 +114,7 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (clusterJobs, error) {
 	}
 	c.progress, c.interval = newRunProgress(), time.Duration(cfg.Serve.Watch)
 	c.lineEnds = new(atomic.Pointer[lineEnds])
-	c.Check.Objectives = cl.ServiceObjectives()
+	c.Check.Objectives = check.ServiceObjectivesOf(cl)
 	var revision atomic.Int64 // of the last observation
 	observed := c.Observed
 	c.Observed = func(o diagnosis.Survey) {

@@ -81,9 +81,9 @@ func (e *events) exportObjectives(cluster string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if cl, ok := e.clusters[cluster]; ok {
-		o := cl.Objectives
+		o, backupAge := cl.Objectives, check.ServiceObjectivesOf(&cl).BackupAge
 		e.metrics.Configured(cluster, objectiveSample{RPO: time.Duration(o.RPO), RTO: time.Duration(o.RTO),
-			DrillAge: time.Duration(o.DrillAge), BackupAge: cl.ServiceObjectives().BackupAge}, int64(cl.Thresholds.Quota))
+			DrillAge: time.Duration(o.DrillAge), BackupAge: backupAge}, int64(cl.Thresholds.Quota))
 	}
 }
 

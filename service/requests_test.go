@@ -268,7 +268,7 @@ func (s *simulation) open(_ context.Context, cfg *config.Config, cl *config.Clus
 		Identities: func() ([]age.Identity, error) { return []age.Identity{s.identity}, nil }})
 	return Cluster{
 		Config: cl, Repository: repo, Spool: spool,
-		Check: check.Target{Name: cl.Name, Thresholds: cl.HealthThresholds(), Objectives: cl.HealthObjectives(),
+		Check: check.Target{Name: cl.Name, Thresholds: check.ThresholdsOf(cl), Objectives: check.ObjectivesOf(cl),
 			ConfiguredCluster: configured},
 		Agents:   func() ([]agents.Configured, error) { return nil, nil },
 		Observed: func(diagnosis.Survey) {},

@@ -13,7 +13,7 @@ import (
 
 const uid, gid, otherGroup = 64001, 64002, 64003
 
-func service(groups ...uint32) ServiceUser {
+func serviceUserIn(groups ...uint32) ServiceUser {
 	return ServiceUser{Name: "service", Credential: &syscall.Credential{Uid: uid, Gid: gid, Groups: groups}}
 }
 
@@ -51,8 +51,8 @@ func mustBeEmpty(t *testing.T, dir string) {
 func TestNewDirectory(t *testing.T) {
 	for _, mode := range []os.FileMode{0o755, 0o777} {
 		d := sharedDir{Path: filepath.Join(export(t, mode), "backups"), Cluster: "dcs"}
-		must(t, service().Create(t.Context(), d))
-		must(t, service().Try(t.Context(), d))
+		must(t, serviceUserIn().Create(t.Context(), d))
+		must(t, serviceUserIn().Try(t.Context(), d))
 		mustBeEmpty(t, d.Path)
 	}
 }
@@ -60,15 +60,15 @@ func TestNewDirectory(t *testing.T) {
 func TestFurtherGroupCounts(t *testing.T) {
 	d := sharedDir{Path: export(t, 0o770), Cluster: "dcs"}
 	must(t, os.Chown(d.Path, 0, otherGroup))
-	mustName(t, service().Try(t.Context(), d), "chown -R service:")
-	must(t, service(otherGroup).Try(t.Context(), d))
+	mustName(t, serviceUserIn().Try(t.Context(), d), "chown -R service:")
+	must(t, serviceUserIn(otherGroup).Try(t.Context(), d))
 }
 
 func TestBackupsOfAnotherUser(t *testing.T) {
 	d := sharedDir{Path: export(t, 0o700), Cluster: "dcs"}
 	must(t, os.Mkdir(filepath.Join(d.Path, "dcs"), 0o700))
 	must(t, os.Chown(d.Path, uid, gid))
-	mustName(t, service().Try(t.Context(), d), "chown -R service:")
+	mustName(t, serviceUserIn().Try(t.Context(), d), "chown -R service:")
 }
 
 // Without the capabilities for files, root is a user like any other, as it is on an export with root_squash.
@@ -87,10 +87,10 @@ func TestSquashedRoot(t *testing.T) {
 	}
 
 	onlyRootWrites := export(t, 0o755)
-	mustName(t, service().Create(t.Context(), sharedDir{Path: filepath.Join(onlyRootWrites, "backups")}), "no_root_squash")
+	mustName(t, serviceUserIn().Create(t.Context(), sharedDir{Path: filepath.Join(onlyRootWrites, "backups")}), "no_root_squash")
 	mustBeEmpty(t, onlyRootWrites)
 
 	allWrite := export(t, 0o777)
-	mustName(t, service().Try(t.Context(), sharedDir{Path: allWrite, Cluster: "dcs"}), "no_root_squash")
+	mustName(t, serviceUserIn().Try(t.Context(), sharedDir{Path: allWrite, Cluster: "dcs"}), "no_root_squash")
 	mustBeEmpty(t, allWrite)
 }

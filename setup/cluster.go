@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/kube"
@@ -200,7 +201,7 @@ func (c *Cluster) inspectOthers(ctx context.Context, cfg *config.Config, o Optio
 	c.noteMissingContainers()
 	var others []string
 	for _, m := range c.members {
-		if host := SSHHost("", m.machineURLs()); m.flags == nil && m.problem == nil && host != "" {
+		if host := cluster.SSHHost("", m.machineURLs()); m.flags == nil && m.problem == nil && host != "" {
 			others = append(others, m.Name+" ("+strings.TrimPrefix(host, "ssh://")+")")
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/docker"
 	"github.com/requorum/requorum/internal/network"
@@ -53,7 +54,7 @@ func describeContainers(ctx context.Context, servers []local.Server) (map[string
 	if len(flags) == 0 {
 		return described, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, HostTimeout*time.Duration(len(flags)))
+	ctx, cancel := context.WithTimeout(ctx, cluster.HostTimeout*time.Duration(len(flags)))
 	defer cancel()
 	engine := docker.Local()
 	found, err := engine.InspectAll(ctx, slices.Sorted(maps.Keys(flags)))

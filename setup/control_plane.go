@@ -14,6 +14,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/network"
 	"github.com/requorum/requorum/internal/timeout"
@@ -176,7 +177,7 @@ func (s controlPlaneSearch) logIn(ctx context.Context, address string) foundMach
 
 // readManifests returns what the static pods of a machine are configured with, or nil if none is an API server.
 func (s controlPlaneSearch) readManifests(ctx context.Context, m foundMachine) (*kube.ControlPlaneHost, error) {
-	ctx, cancel := timeout.Limit(ctx, HostTimeout, fmt.Errorf("no answer for %s", HostTimeout))
+	ctx, cancel := timeout.Limit(ctx, cluster.HostTimeout, fmt.Errorf("no answer for %s", cluster.HostTimeout))
 	defer cancel()
 	var host restore.Host = local.New(local.Options{})
 	if m.host != "" {
@@ -210,7 +211,7 @@ func (m foundMember) hasAddress(address string) bool {
 }
 
 // loginAt returns the host by which a user reaches an IP address.
-func loginAt(user, address string) string { return SSHHost(user, urlsAt(address)) }
+func loginAt(user, address string) string { return cluster.SSHHost(user, urlsAt(address)) }
 
 // urlsAt returns an IP address in the form of peer URLs.
 func urlsAt(address string) []string { return []string{"https://" + net.JoinHostPort(address, "2380")} }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/kube"
@@ -275,7 +276,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s    # %s", comment, message.SafeLine(m.container.Obstacle))
 		}
 		if m.host != "" || m.flags == nil {
-			line("    %s    host: %s", comment, known(cmp.Or(m.host, SSHHost("root", m.machineURLs()))))
+			line("    %s    host: %s", comment, known(cmp.Or(m.host, cluster.SSHHost("root", m.machineURLs()))))
 		} else if host := d.hostFromElsewhere(m); host != "" {
 			line("    %s    host: %s", comment, setting.Scalar(host))
 			line("    %s    local_on: %s # on this machine, no SSH is used", comment, setting.Scalar(d.Host))
@@ -318,10 +319,10 @@ func (d Draft) hostFromElsewhere(m foundMember) string {
 	}
 	for _, other := range d.found.members {
 		if u, err := url.Parse(other.host); err == nil && other.host != "" && other.flags != nil {
-			return SSHHost(u.User.Username(), m.PeerURLs)
+			return cluster.SSHHost(u.User.Username(), m.PeerURLs)
 		}
 	}
-	return SSHHost("root", m.PeerURLs)
+	return cluster.SSHHost("root", m.PeerURLs)
 }
 
 func first(list []string) string {

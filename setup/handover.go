@@ -14,14 +14,14 @@ import (
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setting"
-	"github.com/requorum/requorum/repair"
+	"github.com/requorum/requorum/restore/files"
 )
 
 // HandOver gives the service, or cron if service is nil, what it lacks for a cluster. If that includes secrets, it
 // first calls confirm with a line for each. After an error of confirm, nothing is changed. stored reads the
 // files of the cluster.
 func HandOver(ctx context.Context, cfg *config.Config, cl *config.Cluster, service *Service,
-	stored repair.FileCollector,
+	stored files.Collector,
 	confirm func(receiver string, secrets []string) error) (Handed, error) {
 	receiver := "cron"
 	if service != nil {
@@ -184,7 +184,7 @@ func findLastingLogin(ctx context.Context, store *config.Store) (setting.Login, 
 }
 
 // fetchFiles returns the files that can be read. Each backup warns of the others.
-func fetchFiles(ctx context.Context, stored repair.FileCollector) map[string][]byte {
+func fetchFiles(ctx context.Context, stored files.Collector) map[string][]byte {
 	stored.APIServer = "" // its files are on this machine
 	found, _ := stored.Collect(ctx)
 	return found

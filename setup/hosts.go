@@ -6,22 +6,17 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/timeout"
 	"github.com/requorum/requorum/restore/ssh"
 )
-
-// HostTimeout limits the wait for a host that is asked what runs on it.
-const HostTimeout = 30 * time.Second
 
 // logInOnOthers inspects the members and the API servers on other machines. If root gets in nowhere, it tries the SSH
 // settings of the user who has called sudo.
@@ -107,11 +102,11 @@ func inspectHosts(ctx context.Context, hosts *ssh.Hosts, users []string, members
 	var wg sync.WaitGroup
 	for i := range members {
 		m := &members[i]
-		if m.flags != nil || m.problem != nil || SSHHost("root", m.machineURLs()) == "" {
+		if m.flags != nil || m.problem != nil || cluster.SSHHost("root", m.machineURLs()) == "" {
 			continue
 		}
 		wg.Go(func() {
-			ctx, cancel := timeout.Limit(ctx, HostTimeout, fmt.Errorf("no answer for %s", HostTimeout))
+			ctx, cancel := timeout.Limit(ctx, cluster.HostTimeout, fmt.Errorf("no answer for %s", cluster.HostTimeout))
 			defer cancel()
 			m.problem = inspectHost(ctx, hosts, users, m)
 		})
@@ -124,7 +119,7 @@ func inspectHosts(ctx context.Context, hosts *ssh.Hosts, users []string, members
 func inspectHost(ctx context.Context, hosts *ssh.Hosts, users []string, m *foundMember) error {
 	var failures []error
 	for _, user := range users {
-		m.host = SSHHost(user, m.machineURLs())
+		m.host = cluster.SSHHost(user, m.machineURLs())
 		there, err := askServers(ctx, hosts, m.host)
 		if err == nil {
 			return m.findOn(there)
@@ -134,7 +129,7 @@ func inspectHost(ctx context.Context, hosts *ssh.Hosts, users []string, m *found
 			failures = append(failures, err)
 		}
 	}
-	m.host = SSHHost(users[0], m.machineURLs())
+	m.host = cluster.SSHHost(users[0], m.machineURLs())
 	return errors.Join(failures...)
 }
 
@@ -173,19 +168,6 @@ func (m *foundMember) findOn(there machine, containers ...string) error {
 		return fmt.Errorf("%s: no etcd with the peer URL %s runs there", m.host, first(m.PeerURLs))
 	}
 	return nil
-}
-
-// SSHHost returns the URL by which a user reaches the machine with a peer URL, or "".
-func SSHHost(user string, peerURLs []string) string {
-	u, err := url.Parse(first(peerURLs))
-	if err != nil || u.Hostname() == "" {
-		return ""
-	}
-	host := u.Hostname()
-	if ip := net.ParseIP(host); ip != nil && ip.To4() == nil {
-		host = "[" + host + "]"
-	}
-	return "ssh://" + strings.TrimPrefix(user+"@", "@") + host
 }
 
 // oneLine returns the text of an error for a comment or a warning.

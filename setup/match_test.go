@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 )
@@ -48,7 +49,7 @@ func TestServerIsMatchedToItsMember(t *testing.T) {
 func TestDefaultPeerURLNamesNoHost(t *testing.T) {
 	m := foundMember{PeerURLs: []string{defaultPeerURL},
 		ClientURLs: []string{"http://0.0.0.0:2379", "http://db1:2379"}}
-	if got := SSHHost("root", m.machineURLs()); got != "ssh://root@db1" {
+	if got := cluster.SSHHost("root", m.machineURLs()); got != "ssh://root@db1" {
 		t.Errorf("the host is %s", got)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/network"
 	"github.com/requorum/requorum/internal/setting"
@@ -147,7 +148,7 @@ func succeed(m config.Member, s Successor, here Machine, moved map[string]string
 	case m.Host != restore.HostLocal:
 		m.Host, m.LocalOn = config.Host(move(string(m.Host), own)), ""
 	case !here.HasAddress(s.Address):
-		m.Host, m.LocalOn = config.Host(SSHHost("root", []string{string(m.PeerURL)})), ""
+		m.Host, m.LocalOn = config.Host(cluster.SSHHost("root", []string{string(m.PeerURL)})), ""
 	}
 	return m
 }

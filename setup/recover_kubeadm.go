@@ -8,10 +8,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/network"
-	"github.com/requorum/requorum/repair"
+	"github.com/requorum/requorum/restore/files"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -113,11 +114,11 @@ func (r Recovery) readKubeadm(ctx context.Context, ancestry []catalog.Snapshot) 
 	}
 	defer finder.Close()
 
-	files, _, err := kube.LoadAllFiles(ctx, r.Repository, ancestry)
+	stored, _, err := kube.LoadAllFiles(ctx, r.Repository, ancestry)
 	if err != nil {
 		return nil, err
 	}
-	return repair.ReadKubeadm(ctx, finder, point, files)
+	return files.ReadKubeadm(ctx, finder, point, stored)
 }
 
 // addKubeadm completes the keys of a recovered cluster that was backed up without members, as from a pod, so that it
@@ -130,7 +131,7 @@ func addKubeadm(top, keys map[string]any, c *kube.KubeadmConfig, backup catalog.
 		}
 		member := map[string]any{"name": m.Name, "peer_url": first(m.PeerURLs), "data_dir": c.DataDir,
 			"client_url": toAddress(first(m.ClientURLs), m.PeerURLs),
-			"host":       SSHHost("root", m.PeerURLs), // also here, because the next rebuild can be on another machine
+			"host":       cluster.SSHHost("root", m.PeerURLs), // also here, because the next rebuild can be on another machine
 			"service":    map[string]any{"static_pod": "/etc/kubernetes/manifests/etcd.yaml"}}
 		if isThisMachine(first(m.PeerURLs)) {
 			member["local_on"], _ = os.Hostname() // without one, SSH is used

@@ -1,10 +1,7 @@
 package setup
 
 import (
-	"bytes"
 	"errors"
-	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"net/url"
 	"os"
@@ -21,23 +18,6 @@ import (
 
 func repairFile(f config.Flags) string {
 	return filepath.Join(RepairDir(f.SpoolDir), f.Cluster+".yaml")
-}
-
-const checksumMark = "# checksum of the lines above: "
-
-func withChecksum(text []byte) []byte {
-	return fmt.Appendf(bytes.Clone(text), "%s%08x\n", checksumMark, crc32.ChecksumIEEE(text))
-}
-
-// IsWrittenForRepair reports whether repair has written a configuration, and no one has edited it.
-func IsWrittenForRepair(file string) bool {
-	text, err := disk.ReadFile(file)
-	return err == nil && isUnedited(text)
-}
-
-func isUnedited(text []byte) bool {
-	written, _, _ := bytes.Cut(text, []byte(checksumMark))
-	return bytes.Equal(withChecksum(written), text)
 }
 
 // WriteForRepair writes a configuration and creates its store, both beside the spool of the flags, and returns the
@@ -57,7 +37,7 @@ func (c *Cluster) WriteForRepair(f config.Flags, host string) (string, error) {
 	}
 	d := c.Draft(f, host)
 	d.isForRepair = true
-	if err := disk.Replace(file, withChecksum([]byte(d.Text())), disk.ShareWithGroup); err != nil || d.Complete() {
+	if err := disk.Replace(file, config.WithChecksum([]byte(d.Text())), disk.ShareWithGroup); err != nil || d.Complete() {
 		return file, err
 	}
 	return "", askToComplete(file, f.Cluster)
@@ -79,7 +59,7 @@ func FindEditedRepair(f config.Flags, found *Cluster) (string, error) {
 	} else if err != nil {
 		return "", err
 	}
-	if isUnedited(text) {
+	if config.IsUnedited(text) {
 		return "", nil
 	}
 	cfg, err := config.ParseTolerant(file, text, os.LookupEnv)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/message"
@@ -128,7 +129,7 @@ func RefuseChangeableOn(ctx context.Context, host *ssh.Host, m config.Member) er
 	if m.Service.Status == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, HostTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cluster.HostTimeout)
 	defer cancel()
 
 	var found Changeable

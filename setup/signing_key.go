@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/config"
+	"github.com/requorum/requorum/config/keyfile"
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/disk"
@@ -133,12 +134,12 @@ func (r SignerRecord) Add(key SigningKey) (hasChanged bool, _ error) {
 	if lines == "" {
 		return false, nil
 	}
-	err := AppendToKeyFile(r.path, "\n"+lines)
+	err := keyfile.Append(r.path, "\n"+lines)
 	return err == nil, err
 }
 
 // Decline records in the file that it gets no signing keys.
-func (r SignerRecord) Decline() error { return AppendToKeyFile(r.path, "\n"+declinedComment+"\n") }
+func (r SignerRecord) Decline() error { return keyfile.Append(r.path, "\n"+declinedComment+"\n") }
 
 const signingKeyStem = "requorum-signing"
 

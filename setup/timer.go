@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/restore/ssh"
@@ -96,7 +97,7 @@ func IsKeptOut(ctx context.Context, hosts []*ssh.Host) bool {
 
 // tryLogins reports whether any of the hosts accepts the login, and whether any refuses it.
 func tryLogins(ctx context.Context, hosts []*ssh.Host) (isAccepted, isRefused bool) {
-	ctx, cancel := context.WithTimeout(ctx, HostTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cluster.HostTimeout)
 	defer cancel()
 
 	failures := make([]error, len(hosts))

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/etcd"
@@ -281,7 +282,7 @@ func (o UpdateOptions) inspect(ctx context.Context, voters []foundMember) error 
 // inspectHost logs in at the configured host of a member. If the member has a new peer URL, it also tries that machine,
 // with the login of the other members.
 func (o UpdateOptions) inspectHost(ctx context.Context, m *foundMember) error {
-	ctx, cancel := timeout.Limit(ctx, HostTimeout, fmt.Errorf("no answer for %s", HostTimeout))
+	ctx, cancel := timeout.Limit(ctx, cluster.HostTimeout, fmt.Errorf("no answer for %s", cluster.HostTimeout))
 	defer cancel()
 	var hosts []string
 	at := m.configuredIn(o.members())
@@ -316,8 +317,8 @@ func (o UpdateOptions) inspectHost(ctx context.Context, m *foundMember) error {
 // hostLike returns the host of a new member, with the user and the port of a configured host; or "".
 func hostLike(members []config.Member, peerURLs []string) string {
 	for _, m := range members {
-		if u, err := url.Parse(string(m.Host)); err == nil && u.Scheme == "ssh" && SSHHost("", peerURLs) != "" {
-			return strings.TrimSuffix(SSHHost(u.User.Username(), peerURLs)+":"+u.Port(), ":")
+		if u, err := url.Parse(string(m.Host)); err == nil && u.Scheme == "ssh" && cluster.SSHHost("", peerURLs) != "" {
+			return strings.TrimSuffix(cluster.SSHHost(u.User.Username(), peerURLs)+":"+u.Port(), ":")
 		}
 	}
 	return ""

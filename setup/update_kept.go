@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/timeout"
@@ -50,7 +51,7 @@ func (o UpdateOptions) findUnfinishedRun(ctx context.Context, m config.Member) s
 			return h.Run
 		}
 	}
-	ctx, cancel := timeout.Limit(ctx, HostTimeout, fmt.Errorf("no answer for %s", HostTimeout))
+	ctx, cancel := timeout.Limit(ctx, cluster.HostTimeout, fmt.Errorf("no answer for %s", cluster.HostTimeout))
 	defer cancel()
 	host, err := o.connectHost(m.Host)
 	if err != nil {

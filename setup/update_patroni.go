@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
@@ -82,9 +83,9 @@ func (s foundScope) key() string { return path.Join("/", s.namespace, s.name) }
 
 // isOnMachineOf reports whether a URL has the host of one of the members. On loopback, all have the same host.
 func isOnMachineOf(members []config.Member, address string) bool {
-	host := SSHHost("", []string{address})
+	host := cluster.SSHHost("", []string{address})
 	return !network.IsLoopbackURL(address) && slices.ContainsFunc(members, func(m config.Member) bool {
-		return host == SSHHost("", []string{string(m.PeerURL)}) || host == SSHHost("", []string{string(m.ClientURL)})
+		return host == cluster.SSHHost("", []string{string(m.PeerURL)}) || host == cluster.SSHHost("", []string{string(m.ClientURL)})
 	})
 }
 

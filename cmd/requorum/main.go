@@ -56,6 +56,7 @@ func run(ctx context.Context, args []string, std cli.Streams, repairing *wiring.
 	root.SetArgs(args)
 	if cmd, _, err := root.Find(args); err == nil { // else the execution reports it
 		env.ChooseSurvey(cmd.CommandPath())
+		env.TakesUnencrypted = cmd.Flags().Lookup("unencrypted") != nil
 	}
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
@@ -63,6 +64,6 @@ func run(ctx context.Context, args []string, std cli.Streams, repairing *wiring.
 	ctx = timeout.WithNotices(ctx, env.ShowNotice)
 	ctx = etcd.WithSharedLogins(ctx)
 	cmd, err := root.ExecuteContextC(message.WithCall(ctx, a.Complete))
-	env.DisconnectHosts()
+	env.Session.Close()
 	return a.Finish(ctx, cmd, err)
 }

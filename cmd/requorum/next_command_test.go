@@ -39,7 +39,7 @@ func TestLastLineIsACommand(t *testing.T) {
 		err  error
 		want string
 	}{
-		{cli.NeedsYes("give --yes"), "restore dcs --yes"},
+		{message.NeedsYes("give --yes"), "restore dcs --yes"},
 		{agents.Refusal{Flag: "correct data_dir, or end that process"}, "restore dcs"},
 		{refuse(message.Run("rollback")), "rollback dcs"},
 		{refuse(message.Repeat(message.Switch("--ignore-quota"))), "check dcs"},

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cluster/exitcode"
 )
 
 // closed is a pipe that no one reads any more.
@@ -50,7 +50,7 @@ func TestClosedPipe(t *testing.T) {
 	cmd.Args = []string{"requorum", "list"}
 	cmd.Stdout, cmd.Stderr = closed(t), &said
 	var exit *exec.ExitError
-	if err := cmd.Run(); !errors.As(err, &exit) || exit.ExitCode() != cli.ExitError || said.String() != "" {
-		t.Errorf("with stdout closed: %v, said %q; want exit code %d and silence", err, said.String(), cli.ExitError)
+	if err := cmd.Run(); !errors.As(err, &exit) || exit.ExitCode() != exitcode.Error || said.String() != "" {
+		t.Errorf("with stdout closed: %v, said %q; want exit code %d and silence", err, said.String(), exitcode.Error)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/docker"
+	"github.com/requorum/requorum/internal/message"
 )
 
 // newResolveContainersCommand returns the hidden command of requorum-docker.service.
@@ -20,7 +21,7 @@ func newResolveContainersCommand(a *cli.App) *cobra.Command {
 		Args:   a.ExactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if os.Getenv("LISTEN_FDS") != "1" {
-				return cli.Usage("only requorum-docker.socket starts this command")
+				return message.Usage("only requorum-docker.socket starts this command")
 			}
 			const firstPassed = 3 // sd_listen_fds(3)
 			socket := os.NewFile(firstPassed, "socket")

@@ -37,7 +37,7 @@ func TestOnlyLabelsOnAScreenHaveColour(t *testing.T) {
 
 		a.PrintRoutine("  ok  a")
 		a.NewReporter(a.Err).Say("warning: b\x1b[2J")
-		a.PrintError(cli.Usage("c"))
+		a.PrintError(message.Usage("c"))
 		a.PrintNote("no backups")
 		fmt.Fprintln(message.RawWriter(a.Out), "ok: data")
 

@@ -10,10 +10,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/check"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/etcd"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
@@ -22,7 +25,7 @@ import (
 
 func NewBackupCommand(env *wiring.Env) *cobra.Command {
 	from := wiring.SourceFlags{IsWriter: true}
-	var f wiring.TakeFlags
+	var f cluster.TakeFlags
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:         "backup [CLUSTER]",
@@ -38,11 +41,11 @@ snapshot. The snapshot must come from this cluster, and be newer than the last b
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch isFile := cmd.Flags().Changed("from-file"); {
 			case isFile && f.File == "":
-				return cli.Usage("--from-file is empty: name the snapshot")
+				return message.Usage("--from-file is empty: name the snapshot")
 			case !isFile && f.ReplaceLine != "":
-				return cli.Usage("--replace-line needs --from-file; lines accept confirms the history of a running cluster")
+				return message.Usage("--replace-line needs --from-file; lines accept confirms the history of a running cluster")
 			case isFile && (f.Prove || dryRun):
-				return cli.Usage("--from-file takes neither --prove nor --plan; import --plan checks a file")
+				return message.Usage("--from-file takes neither --prove nor --plan; import --plan checks a file")
 			}
 			from.NeedsNoEtcd = f.File != ""
 			return runBackup(cmd.Context(), env, from, strings.Join(args, ""), f, dryRun)
@@ -61,13 +64,13 @@ snapshot. The snapshot must come from this cluster, and be newer than the last b
 	return cmd
 }
 
-func runBackup(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, name string, f wiring.TakeFlags,
+func runBackup(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, name string, f cluster.TakeFlags,
 	dryRun bool) error {
 	t, err := env.TargetOr(&from, name)
 	if err != nil {
 		return err
 	}
-	if err := wiring.RequireWriterName(ctx, t, name); err != nil {
+	if err := t.RequireWriterName(ctx, name); err != nil {
 		return err
 	}
 	ctx = t.WaitWhileBusy(ctx)
@@ -80,7 +83,7 @@ func runBackup(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, na
 	}
 	result, err := t.Take(ctx, repo, f, env.Reporter)
 	if err == nil {
-		t.CheckTarget().SettleAfterBackup(ctx, repo, result.Manifest)
+		check.TargetOf(t.Cluster).SettleAfterBackup(ctx, repo, result.Manifest)
 	}
 	env.Reporter.Close()
 	return PrintBackup(env.App, result, err)
@@ -131,7 +134,7 @@ func storedBytes(m catalog.Manifest) int64 {
 }
 
 func backupDryRun(ctx context.Context, t *wiring.Target, repo *repository.Repository) error {
-	repo, err := wiring.ForWriting(ctx, t, repo)
+	repo, err := t.ForWriting(ctx, repo)
 	if err != nil {
 		return err
 	}
@@ -156,12 +159,12 @@ func backupDryRun(ctx context.Context, t *wiring.Target, repo *repository.Reposi
 		}
 		return t.PrintJSON(map[string]any{"member": usable[0].Label(), "endpoint": usable[0].Endpoint,
 			"db_bytes": usable[0].DBSize,
-			"revision": usable[0].Revision, "stores": t.Cluster.Stores, "encrypted": repo.IsEncrypting(),
+			"revision": usable[0].Revision, "stores": t.Settings.Stores, "encrypted": repo.IsEncrypting(),
 			"rejected": unfit})
 	}
 	fmt.Fprintf(t.Out, "would back up %s at %s: %s, revision about %d, to %s\n", usable[0].Label(), usable[0].Endpoint,
 		catalog.Size(usable[0].DBSize),
-		usable[0].Revision, strings.Join(t.Cluster.Stores, ", "))
+		usable[0].Revision, strings.Join(t.Settings.Stores, ", "))
 	for _, m := range usable[1:] {
 		t.PrintNote("  next would be %s at %s", m.Label(), m.Endpoint)
 	}

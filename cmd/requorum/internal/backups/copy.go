@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/history"
@@ -73,7 +75,7 @@ func runCopy(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, nam
 	var withheld error
 	if lack.Plain > 0 {
 		what := fmt.Errorf("%s lacks %s: %w", to, catalog.Count(lack.Plain, "unencrypted backup"), lack.Withheld)
-		withheld = wiring.RefusePlainText(what).Offering(
+		withheld = cluster.RefusePlainText(what).Offering(
 			message.Repeat(message.Switch("--unencrypted")).OnlyIf("whoever reads the store may read all keys"))
 	}
 	missing, copied := lack.Missing, []string{}
@@ -90,7 +92,7 @@ func runCopy(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, nam
 				catalog.Size(s.StoredBytes), strings.Join(s.Stores, ", "))
 		}
 	}
-	objects, changesErr := backup.CopyChanges(ctx, repo, h, to, t.Cluster.ChangesFor(), dryRun)
+	objects, changesErr := backup.CopyChanges(ctx, repo, h, to, t.Settings.ChangesFor(), dryRun)
 	if err = cmp.Or(err, changesErr); objects > 0 && dryRun {
 		t.PrintNote("would copy %s with captured changes", catalog.Count(objects, "object"))
 	} else if objects > 0 {
@@ -124,14 +126,14 @@ func runCopy(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, nam
 	}
 	if err != nil && len(copied) > 0 {
 		env.PrintError(err)
-		return cli.CodeError{Code: cli.ExitPartly}
+		return cli.CodeError{Code: exitcode.Partly}
 	}
 	return err
 }
 
 // refuseOtherStore returns an error if the cluster does not use the store that --to names.
 func refuseOtherStore(t *wiring.Target, to string) error {
-	if slices.Contains(t.Cluster.Stores, to) {
+	if slices.Contains(t.Settings.Stores, to) {
 		return nil
 	}
 	what := fmt.Sprintf("--to %s: there is no such store", to)
@@ -140,7 +142,7 @@ func refuseOtherStore(t *wiring.Target, to string) error {
 		what = "--to is missing: the store to copy to"
 	case t.Config.Stores[to] != nil:
 		what = fmt.Sprintf("--to %s: the cluster does not use this store: add it to clusters.%s.stores", to,
-			t.Cluster.Name)
+			t.Settings.Name)
 	}
-	return cli.Usage("%s; cluster %s has %s", what, t.Cluster.Name, strings.Join(t.Cluster.Stores, ", "))
+	return message.Usage("%s; cluster %s has %s", what, t.Settings.Name, strings.Join(t.Settings.Stores, ", "))
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/history"
@@ -72,21 +73,21 @@ func runExpire(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, n
 	if err != nil {
 		return err
 	}
-	if err := wiring.RefuseConfigured(ctx, t, repo, new(backup.RetentionOwner)); err != nil {
+	if err := t.RefuseConfigured(ctx, repo, new(backup.RetentionOwner)); err != nil {
 		return err
 	}
 	if others := t.AdviseOtherClusters(ctx); others != "" {
-		return cli.Usage("there is no backup of %s; %s", t.Cluster.Name, others)
+		return message.Usage("there is no backup of %s; %s", t.Settings.Name, others)
 	}
 
 	o := ExpireOptions(t, repo)
 	o.Log, o.AcceptUnusual = env.Log(), f.acceptUnusual
-	policy, configured := t.Cluster.Policy()
+	policy, configured := t.Settings.Policy()
 	switch {
 	case !configured && t.IsByFlags():
-		env.PrintRoutine("without --keep, every backup of %s is kept", t.Cluster.Name)
+		env.PrintRoutine("without --keep, every backup of %s is kept", t.Settings.Name)
 	case !configured:
-		env.PrintRoutine("cluster %s has no retention: every backup is kept", t.Cluster.Name)
+		env.PrintRoutine("cluster %s has no retention: every backup is kept", t.Settings.Name)
 	}
 	if f.atOnce {
 		o.DeleteAfter = 0
@@ -127,7 +128,7 @@ func showExpiry(t *wiring.Target, report backup.ExpiryReport) error {
 	}
 	if len(marked) > 0 {
 		t.PrintRoutine("marked for deletion: %s; to keep one: %s", catalog.Count(len(marked), "backup"),
-			t.Mention("keep", t.Cluster.Name, "ID"))
+			t.Mention("keep", t.Settings.Name, "ID"))
 	}
 	for _, what := range report.Unusual {
 		t.PrintNote("unusual: %s", what)
@@ -194,10 +195,10 @@ func ExpireOptions(t *wiring.Target, repo *repository.Repository) backup.ExpireO
 	o := backup.ExpireOptions{
 		Repository: repo, ClusterID: t.Configured().RunningID, OtherCluster: otherCluster(t), Cautious: true,
 		Spool:      t.Spool(),
-		ChangesFor: t.Cluster.ChangesFor(), Version: t.Build.Version, Host: wiring.Hostname(), User: wiring.Operator(),
+		ChangesFor: t.Settings.ChangesFor(), Version: t.Build.Version, Host: cluster.Hostname(), User: cluster.DescribeUser(),
 	}
-	if t.Cluster.Retention != nil {
-		o.DeleteAfter = time.Duration(t.Cluster.Retention.DeleteAfter)
+	if t.Settings.Retention != nil {
+		o.DeleteAfter = time.Duration(t.Settings.Retention.DeleteAfter)
 	}
 	return o
 }
@@ -205,7 +206,7 @@ func ExpireOptions(t *wiring.Target, repo *repository.Repository) backup.ExpireO
 func refuseUnusual(t *wiring.Target, err error) error {
 	return agents.Refusal{
 		What: err.Error(),
-		Risk: "backups that are needed may be deleted; " + t.Mention("expire", t.Cluster.Name, "--plan") + " shows which",
+		Risk: "backups that are needed may be deleted; " + t.Mention("expire", t.Settings.Name, "--plan") + " shows which",
 	}.Offering(message.Repeat(message.Switch("--accept-unusual")).Losing("the backups that --plan shows"))
 }
 
@@ -227,9 +228,9 @@ func confirmDeletion(ctx context.Context, t *wiring.Target, policy catalog.Polic
 		return nil
 	}
 	what := fmt.Sprintf("expire --now deletes %s of %s without delay", catalog.Count(leaving, "backup"),
-		t.Cluster.Name)
+		t.Settings.Name)
 	if !cli.IsTerminal(t.In) {
-		return cli.NeedsYes("%s and must be confirmed: there is no terminal to ask on, so give --yes; --plan "+
+		return message.NeedsYes("%s and must be confirmed: there is no terminal to ask on, so give --yes; --plan "+
 			"shows them", what)
 	}
 	t.PrintNote("%s. This cannot be undone.", what)
@@ -248,6 +249,6 @@ func otherCluster(t *wiring.Target) func(context.Context, *history.History) stri
 		if len(findings) == 0 {
 			return ""
 		}
-		return findings[0].What + "; " + findings[0].Advice(t.Cluster.Name)
+		return findings[0].What + "; " + findings[0].Advice(t.Settings.Name)
 	}
 }

@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore/datadir"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -43,7 +43,7 @@ deleted.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			at, before := cmd.Flags().Changed("at"), cmd.Flags().Changed("before")
 			if len(args) == 2 && (at || before) || at && before {
-				return cli.Usage("either ID, --at or --before")
+				return message.Usage("either ID, --at or --before")
 			}
 			r := history.Request{At: f.at, Before: f.before, Whole: len(args) == 2 && args[1] != "latest", Installs: true,
 				Prepares: f.prepared}
@@ -66,13 +66,13 @@ deleted.`,
 
 func runExport(ctx context.Context, env *wiring.Env, f exportFlags, name string, r history.Request) error {
 	if f.to == "" {
-		return cli.Usage("-f is missing: the file to write")
+		return message.Usage("-f is missing: the file to write")
 	}
 	if f.to == "-" {
-		return cli.Usage("-f -: a snapshot is checked as a whole before there is a file, and etcdutl wants one: name it")
+		return message.Usage("-f -: a snapshot is checked as a whole before there is a file, and etcdutl wants one: name it")
 	}
 	if !f.prepared && len(f.answers.KeepLeased)+len(f.answers.DropLeased)+len(f.answers.AcceptUnverified) > 0 {
-		return cli.Usage("--keep-leased, --drop-leased and --accept-unverified need --prepared")
+		return message.Usage("--keep-leased, --drop-leased and --accept-unverified need --prepared")
 	}
 	t, err := env.TargetOr(&f.from, name)
 	if err != nil {
@@ -116,11 +116,11 @@ func exportPrepared(ctx context.Context, t *wiring.Target, f exportFlags, repo *
 	finder *history.Finder, p history.Point, r history.Request) (done datadir.ExportResult, err error) {
 	o := datadir.ExportOptions{Pods: t.PodFinder(), Repository: repo,
 		IsEarlier: r.Before != "" || r.At != "" && r.At != "latest",
-		Request:   decide.Request{Action: decide.Export, Cluster: t.Cluster.Name, Program: t.Command(), Call: t.Complete}}
+		Request:   decide.Request{Action: decide.Export, Cluster: t.Settings.Name, Program: t.Command(), Call: t.Complete}}
 	if o.Agents, err = t.AllAgents(); err != nil {
 		return done, err
 	}
-	if o.AgentOptions, err = t.RestoredAgents(&f.answers); err != nil {
+	if o.AgentOptions, err = t.RestoredAgents(&f.answers.RestoreRequest); err != nil {
 		return done, err
 	}
 	done, err = datadir.Export(ctx, finder, p, f.to, o)
@@ -136,7 +136,7 @@ func exportPrepared(ctx context.Context, t *wiring.Target, f exportFlags, repo *
 // warnOfSecondExport says that prepared files differ, because the raise of the revision depends on the clock.
 func warnOfSecondExport(t *wiring.Target, file string) {
 	t.PrintNote("All members need this one file, %s: each export has another revision.", file)
-	if t.Cluster.Distribution == "" {
-		t.PrintNote("To write data dirs without etcdutl: %s", t.Mention("restore", t.Cluster.Name, "--data-dir", "DIR"))
+	if t.Settings.Distribution == "" {
+		t.PrintNote("To write data dirs without etcdutl: %s", t.Mention("restore", t.Settings.Name, "--data-dir", "DIR"))
 	}
 }

@@ -63,10 +63,10 @@ func runImport(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, n
 		fmt.Fprintf(env.Out, "%s is good: revision %d, %s\n", path, report.Revision, catalog.Count(report.Keys, "key"))
 		return nil
 	}
-	if err := wiring.RequireWriterName(ctx, t, name); err != nil {
+	if err := t.RequireWriterName(ctx, name); err != nil {
 		return err
 	}
-	if o.Repository, err = wiring.ForWriting(ctx, t, o.Repository); err != nil {
+	if o.Repository, err = t.ForWriting(ctx, o.Repository); err != nil {
 		return err
 	}
 
@@ -86,5 +86,5 @@ func protectImport(ctx context.Context, t *wiring.Target, repo *repository.Repos
 		return err
 	}
 	return fmt.Errorf("%w: the retention may delete the import, because it is not protected; try: %s: %w",
-		backup.ErrPartial, t.Mention("keep", t.Cluster.Name, snap.ID), err)
+		backup.ErrPartial, t.Mention("keep", t.Settings.Name, snap.ID), err)
 }

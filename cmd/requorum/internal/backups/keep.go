@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/history"
@@ -78,7 +79,7 @@ func runKeep(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, nam
 		return err
 	}
 	if env.JSON() {
-		return env.PrintResult(kept{t.Cluster.Name, snap.ID, !release}, err)
+		return env.PrintResult(kept{t.Settings.Name, snap.ID, !release}, err)
 	}
 	fmt.Fprintln(env.Prose(env.Out), message)
 	return err
@@ -93,18 +94,18 @@ func reportEmptyStores(ctx context.Context, t *wiring.Target) error {
 	h := history.Load(ctx, repo) // storing has reported the stores that do not answer
 	if empty := history.HoldingsOf(repo.Stores(), h.Snaps, h.SnapsErr).Emptied(); len(empty) > 0 {
 		return fmt.Errorf("%w: store %s is empty: if it is not mounted, repeat this when it is; if it is new: "+
-			"%s", backup.ErrPartial, empty[0], t.Mention("copy", t.Cluster.Name, "--to", empty[0]))
+			"%s", backup.ErrPartial, empty[0], t.Mention("copy", t.Settings.Name, "--to", empty[0]))
 	}
 	return nil
 }
 
 func describeProtected(t *wiring.Target, id string) string {
 	return fmt.Sprintf("backup %s is protected: no retention deletes it; to release it: %s",
-		id, t.Mention("keep", "--release", t.Cluster.Name, id))
+		id, t.Mention("keep", "--release", t.Settings.Name, id))
 }
 
 // describeAction returns who did something, and when and where. It is stored as the reason of a mark.
 func describeAction(what string) string {
-	return fmt.Sprintf("%s by %s on %s at %s", what, wiring.Operator(), wiring.Hostname(),
+	return fmt.Sprintf("%s by %s on %s at %s", what, cluster.DescribeUser(), cluster.Hostname(),
 		cli.Now().UTC().Format(time.RFC3339))
 }

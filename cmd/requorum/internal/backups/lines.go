@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/check"
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/message"
 )
 
 func NewLinesCommand(env *wiring.Env) *cobra.Command {
@@ -104,10 +104,10 @@ func defineChange(env *wiring.Env, change func(check.Target, context.Context, st
 		if err != nil {
 			return err
 		}
-		result, err := change(t.CheckTarget(), cmd.Context(), args[1])
+		result, err := change(check.TargetOf(t.Cluster), cmd.Context(), args[1])
 		if errors.Is(err, check.ErrNoLine) {
-			return cli.Usage("cluster %s has no line %s: %s shows them", t.Cluster.Name, args[1],
-				t.Mention("lines", t.Cluster.Name))
+			return message.Usage("cluster %s has no line %s: %s shows them", t.Settings.Name, args[1],
+				t.Mention("lines", t.Settings.Name))
 		}
 		if err != nil {
 			return err
@@ -115,7 +115,7 @@ func defineChange(env *wiring.Env, change func(check.Target, context.Context, st
 
 		err = reportEmptyStores(cmd.Context(), t)
 		if env.JSON() {
-			return env.PrintResult(changedLine{t.Cluster.Name, args[1], result}, err)
+			return env.PrintResult(changedLine{t.Settings.Name, args[1], result}, err)
 		}
 		fmt.Fprintln(env.Out, result)
 		return err

@@ -118,7 +118,7 @@ func runList(ctx context.Context, a *cli.App, targets []*wiring.Target) (err err
 	early := earlyLines{}
 	for i, h := range histories {
 		h.Warn(targets[i].Log())
-		rows, unread = append(rows, BackupRows(targets[i].Cluster.Name, h.Snaps)...), errors.Join(unread, h.SnapsErr)
+		rows, unread = append(rows, BackupRows(targets[i].Settings.Name, h.Snaps)...), errors.Join(unread, h.SnapsErr)
 		if slices.ContainsFunc(h.Snaps, func(s catalog.Snapshot) bool { return s.Line != h.Snaps[0].Line }) {
 			maps.Copy(early, history.EarlyLines(h.Lines))
 		}

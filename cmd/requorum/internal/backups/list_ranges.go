@@ -127,7 +127,7 @@ func noteRanges(ctx context.Context, t *wiring.Target, h *history.History, early
 
 	isInexact := func(r catalog.Range) bool { return r.State != catalog.RangeExact }
 	exact := slices.DeleteFunc(slices.Clone(ranges), isInexact)
-	queue := wiring.QueueOf(t)
+	queue := t.Queue()
 	for i, r := range exact {
 		exact[i].Until = queue.SeenUntil(catalog.Moment{Time: r.Until, Revision: r.Last})
 	}

@@ -53,7 +53,7 @@ func runShow(ctx context.Context, env *wiring.Env, f showFlags, name, ref string
 	case err != nil:
 		return err
 	case t.File != nil && ref != "latest":
-		return cli.Usage("either %s or --from", ref)
+		return message.Usage("either %s or --from", ref)
 	case t.File != nil:
 		return showFile(ctx, t, f.sizes)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/archive"
@@ -56,9 +57,9 @@ and the changes after the newest backup must apply. Damaged changes are marked; 
 func runVerify(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, args []string, f verifyFlags) error {
 	switch {
 	case f.all && len(args) == 2:
-		return cli.Usage("either an ID or --all")
+		return message.Usage("either an ID or --all")
 	case f.at != "" && (!f.deep || f.all || len(args) == 2):
-		return cli.Usage("--at belongs to --deep, and finds the backup: without ID and --all")
+		return message.Usage("--at belongs to --deep, and finds the backup: without ID and --all")
 	}
 	t, err := env.TargetOr(&from, strings.Join(args[:min(len(args), 1)], ""))
 	if err != nil {
@@ -136,8 +137,8 @@ func chooseToVerify(ctx context.Context, t *wiring.Target, repo *repository.Repo
 // verifyEach verifies the chosen backups, the newest first, and shows each result.
 func verifyEach(ctx context.Context, t *wiring.Target, repo *repository.Repository, chosen toVerify,
 	f verifyFlags) ([]backup.Verification, error) {
-	o := backup.VerifyOptions{Repository: repo, Spool: t.Spool(), Version: t.Build.Version, Host: wiring.Hostname(),
-		User: wiring.Operator(),
+	o := backup.VerifyOptions{Repository: repo, Spool: t.Spool(), Version: t.Build.Version, Host: cluster.Hostname(),
+		User: cluster.DescribeUser(),
 		Log:  t.Log(), Deep: deepCheck(t, chosen)}
 	var errs []error
 	if chosen.listErr != nil {
@@ -173,7 +174,7 @@ func verifyScope(t *wiring.Target, snap catalog.Snapshot, deep bool) backup.Scop
 	switch {
 	case deep:
 		return backup.ScopeDeep
-	case snap.Encrypted && t.Cluster.IdentityFile == "":
+	case snap.Encrypted && t.Settings.IdentityFile == "":
 		t.PrintRoutine("%s: encrypted, and there is no identity_file: only the stored bytes are compared", snap.ID)
 		return backup.ScopeStored
 	}
@@ -200,7 +201,7 @@ func serveCaptured(ctx context.Context, t *wiring.Target, p history.Point) error
 		return err
 	}
 	defer file.Close()
-	options := history.OpenOptions{Progress: wiring.BarsOnly{Reporter: t.Reporter}}
+	options := history.OpenOptions{Progress: cluster.BarsOnly{Reporter: t.Reporter}}
 	if _, err := history.Open(ctx, p, file, options); err != nil {
 		return err
 	}

@@ -78,7 +78,7 @@ func (a *App) Attach(root *cobra.Command) {
 func (a *App) begin(cmd *cobra.Command, args []string) error {
 	outputs := strings.Fields("table json " + cmd.Annotations[MoreOutputs])
 	if !slices.Contains(outputs, a.Output) && a.Output != "simple" { // etcdctl calls its default simple
-		return Usage("-o %s: the output is %s", a.Output, JoinOr(outputs))
+		return message.Usage("-o %s: the output is %s", a.Output, message.JoinOr(outputs))
 	}
 	if err := cmp.Or(rejectMissingValue(cmd, MarkBarePrefix(cmd.Root(), a.Args)), rejectBlank(cmd, args)); err != nil {
 		return err

@@ -5,19 +5,8 @@ import (
 	"os"
 
 	"github.com/requorum/requorum/config"
-	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/process"
 )
-
-// ReadableConfig returns what can be read of the configuration. Without a file, it is empty.
-func (a *App) ReadableConfig() *config.Config {
-	if path, err := config.Find(a.ConfigFile); err == nil {
-		if cfg, _ := config.Load(path, os.LookupEnv); cfg != nil {
-			return cfg
-		}
-	}
-	return &config.Config{}
-}
 
 // UseEnvironment gives this process the variables of a configuration, unless its shell has set them. It must be called
 // before the first request, because Go reads the variables of proxies once. The error is [config.Problems].
@@ -42,10 +31,8 @@ func (a *App) UseEnvironment(configFile string) error {
 	return nil
 }
 
-// CommandPrefix returns how commands that use the new configuration begin.
-func (a *App) CommandPrefix() string {
-	if found, _ := config.Find(""); found == a.ConfigFile {
-		return "requorum "
-	}
-	return message.QuoteCommand("requorum", "-c", a.ConfigFile) + " "
-}
+// ReadableConfig is [config.Readable] for the file of this call.
+func (a *App) ReadableConfig() *config.Config { return config.Readable(a.ConfigFile) }
+
+// CommandPrefix is [config.CommandPrefix] for the file of this call.
+func (a *App) CommandPrefix() string { return config.CommandPrefix(a.ConfigFile) }

@@ -54,7 +54,7 @@ func (a *App) rejectClusterAsPrefix(cmd *cobra.Command, args []string) error {
 	}
 	moved := a.call
 	moved.Args = slices.Concat(a.Args[:i], a.Args[i+1:])
-	return Usage("--prefix has taken the cluster %s for its value. Write it after the key:\n  %s", a.Args[i+1],
+	return message.Usage("--prefix has taken the cluster %s for its value. Write it after the key:\n  %s", a.Args[i+1],
 		moved.Repeat([]message.Flag{message.Switch("--prefix")}))
 }
 

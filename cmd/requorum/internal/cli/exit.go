@@ -4,32 +4,14 @@ import (
 	"errors"
 	"syscall"
 
-	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/check"
-	"github.com/requorum/requorum/config"
-	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/archive"
-	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/repair/defrag"
 	"github.com/requorum/requorum/repair/undelete"
-	"github.com/requorum/requorum/restore"
-	"github.com/requorum/requorum/storage/catalog"
-	"github.com/requorum/requorum/storage/repository"
 )
 
-// The exit codes, which are also in the help text of the root command.
+// The exit codes after a signal. The others are in package exitcode.
 const (
-	ExitOK        = 0
-	ExitError     = 1
-	ExitUsage     = 2
-	ExitPartly    = 3
-	ExitNothing   = 10
-	exitLocked    = 11
-	exitDecrypt   = 12
-	ExitVerify    = 13
-	ExitRefused   = 14
-	ExitAgents    = 15
 	exitInterrupt = 128 + int(syscall.SIGINT)
 	exitHangup    = 128 + int(syscall.SIGHUP)
 	exitTerminate = 128 + int(syscall.SIGTERM)
@@ -55,15 +37,9 @@ func (e checkError) Unwrap() error { return e.error }
 func ExitCode(err error, caught syscall.Signal) int {
 	var own CodeError
 	var unknown checkError
-	var usageErr usageError
-	var problems config.Problems
-	var problem config.Problem
-	var refusal agents.Refusal
-	var damage *dbfile.CheckError
-	var kept *drills.StoreFailure
 	switch {
 	case err == nil:
-		return ExitOK
+		return exitcode.OK
 	case caught == syscall.SIGINT:
 		return exitInterrupt
 	case caught == syscall.SIGTERM:
@@ -74,29 +50,14 @@ func ExitCode(err error, caught syscall.Signal) int {
 		return own.Code
 	case errors.As(err, &unknown):
 		return CheckUnknown
-	case errors.As(err, &usageErr), errors.As(err, &problems), errors.As(err, &problem), errors.Is(err,
-		config.ErrNoFile), errors.Is(err, catalog.ErrReference),
-		errors.Is(err, restore.ErrNoSuchMember):
-		return ExitUsage
-	case errors.Is(err, catalog.ErrNothingToRestore), errors.Is(err, restore.ErrNothingToRestore):
-		return ExitNothing
-	case errors.Is(err, restore.ErrLocked):
-		return exitLocked
-	case errors.Is(err, archive.ErrCannotDecrypt):
-		return exitDecrypt
-	case errors.Is(err, repository.ErrVerify), errors.Is(err, archive.ErrSealDamaged), errors.As(err, &damage):
-		return ExitVerify
-	case errors.As(err, &refusal), errors.Is(err, backup.ErrHeld), errors.Is(err,
-		backup.ErrForeign): // after what no flag allows
-		return ExitRefused
-	case errors.Is(err, restore.ErrAgents):
-		return ExitAgents
-	case errors.Is(err, backup.ErrPartial), errors.Is(err, restore.ErrPartly), errors.Is(err, check.ErrPartly),
-		errors.Is(err, drills.ErrObjective), errors.Is(err, undelete.ErrPartly), errors.As(err, &kept),
-		errors.Is(err, defrag.ErrPartly):
-		return ExitPartly
 	}
-	return ExitError
+
+	code := exitcode.Of(err)
+	if code == exitcode.Error && (errors.Is(err, check.ErrPartly) || errors.Is(err, undelete.ErrPartly) ||
+		errors.Is(err, defrag.ErrPartly)) {
+		return exitcode.Partly
+	}
+	return code
 }
 
 // The exit codes of check, for monitoring systems.

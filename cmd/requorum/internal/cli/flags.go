@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/requorum/requorum/config"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setting"
 )
 
@@ -20,7 +21,7 @@ func (a *App) addGlobalFlags(root *cobra.Command) {
 	flags := root.PersistentFlags()
 	flags.StringVarP(&a.ConfigFile, "config", "c", "",
 		fmt.Sprintf("configuration `FILE` (default $%s, else %s)", config.FileVariable,
-			JoinOr(config.SearchPath())))
+			message.JoinOr(config.SearchPath())))
 	flags.StringVarP(&a.Output, "output", "o", "table", "`FORMAT` of the data on stdout: table or json")
 	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"},
 		cobra.ShellCompDirectiveNoFileComp))
@@ -111,7 +112,7 @@ func rejectMissingValue(cmd *cobra.Command, line []string) error {
 	for i := 0; i+1 < len(line) && line[i] != "--"; i++ {
 		name, isLong := strings.CutPrefix(line[i], "--")
 		if f := cmd.Flag(name); isLong && f != nil && f.Changed && f.NoOptDefVal == "" && isFlag(cmd, line[i+1]) {
-			return Usage("%s needs a value, and %s is a flag; if that is the value, write %[1]s=%[2]s", line[i], line[i+1])
+			return message.Usage("%s needs a value, and %s is a flag; if that is the value, write %[1]s=%[2]s", line[i], line[i+1])
 		}
 	}
 	return nil
@@ -122,13 +123,13 @@ func rejectBlank(cmd *cobra.Command, args []string) error {
 	isBlank := func(text string) bool { return strings.TrimSpace(text) == "" }
 	for _, name := range stateFlags {
 		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && isBlank(f.Value.String()) {
-			return Usage("--%s is empty", name)
+			return message.Usage("--%s is empty", name)
 		}
 	}
 	// These take a prefix of keys, or the words of another program.
 	takesBlank := slices.Contains([]string{"get", "log", "open", cobra.ShellCompRequestCmd}, cmd.Name())
 	if i := slices.IndexFunc(args, isBlank); i >= 0 && !takesBlank {
-		return Usage("argument %d is empty", i+1)
+		return message.Usage("argument %d is empty", i+1)
 	}
 	return nil
 }
@@ -143,10 +144,10 @@ func (a *App) flagError(cmd *cobra.Command, err error) error {
 	}
 	if flag, unknown := strings.CutPrefix(err.Error(), "unknown flag: --"); unknown {
 		if meant := similarFlag(cmd, flag); meant != "" {
-			return Usage("%v; did you mean %s?", err, meant)
+			return message.Usage("%v; did you mean %s?", err, meant)
 		}
 	}
-	return Usage("%v; see %s --help", err, cmd.CommandPath())
+	return message.Usage("%v; see %s --help", err, cmd.CommandPath())
 }
 
 // similarFlag returns the flag of cmd that was probably meant by name, or "".

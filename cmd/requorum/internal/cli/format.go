@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/requorum/requorum/agents"
@@ -33,18 +32,6 @@ func FormatSeconds(seconds float64) string {
 		return catalog.Age(d)
 	}
 	return fmt.Sprintf("%.1f s", seconds)
-}
-
-// JoinOr returns a list such as "a, b or c".
-func JoinOr(items []string) string {
-	if len(items) < 2 {
-		return strings.Join(items, "")
-	}
-	s := items[0]
-	for _, item := range items[1 : len(items)-1] {
-		s += ", " + item
-	}
-	return s + " or " + items[len(items)-1]
 }
 
 // OrUnknown returns s, or "unknown" if s is empty.

@@ -9,20 +9,14 @@ import (
 	"syscall"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
 )
-
-// unconfirmedError is a usage error that --yes answers.
-type unconfirmedError struct{ error }
-
-func (e unconfirmedError) Unwrap() error { return e.error }
-
-// NeedsYes returns a usage error, after which the same command is offered with --yes.
-func NeedsYes(format string, args ...any) error { return unconfirmedError{Usage(format, args...)} }
 
 // offerAfter returns the commands that lead out of an error, each with its whole line, or nil.
 func (a *App) offerAfter(err error) *message.Offer {
@@ -59,7 +53,7 @@ func (a *App) choicesAfter(err error) []message.Choice {
 		return stopped.Offer.Choices
 	case errors.Is(err, context.Canceled), errors.Is(err, restore.ErrNothingToRollBack):
 		return nil
-	case errors.As(err, new(unconfirmedError)):
+	case errors.As(err, new(message.UnconfirmedError)):
 		return []message.Choice{message.Repeat(message.Switch("--yes"))}
 	case len(offers) > 0:
 		if _, rest := agents.SplitRefusals(err); rest != nil && len(findOffers(rest)) == 0 {
@@ -77,7 +71,7 @@ const RepairCause = "fix the cause above"
 func (a *App) choicesByKind(err error) []message.Choice {
 	list := message.Run("list").Noting("shows the backups")
 	ofStore, isOfStore := errors.AsType[*storage.Error](err)
-	isPartlyDone := ExitCode(err, 0) == ExitPartly && !errors.As(err, new(checkError)) // check has codes of its own
+	isPartlyDone := ExitCode(err, 0) == exitcode.Partly && !errors.As(err, new(checkError)) // check has codes of its own
 	switch {
 	case adviceFor(err) != "":
 		return nil
@@ -87,7 +81,7 @@ func (a *App) choicesByKind(err error) []message.Choice {
 		return []message.Choice{message.Run("check").Noting("shows what is left to do")}
 	case errors.As(err, new(history.UnlistedError)):
 		return []message.Choice{message.After("bring the store back")}
-	case errors.As(err, new(notInBackupsError)):
+	case errors.As(err, new(cluster.NotInBackupsError)):
 		return []message.Choice{list.Noting("shows the backups; --at also accepts the ID of one")}
 	case errors.Is(err, restore.ErrNothingToRestore):
 		return []message.Choice{list, a.offerFile().OnlyIf("you have a snapshot from elsewhere, as FILE")}
@@ -167,10 +161,3 @@ func (a *App) meantCluster() []string {
 	}
 	return nil
 }
-
-// NotInBackups marks the error of a command that reads backups and restores nothing.
-func NotInBackups(err error) error { return notInBackupsError{err} }
-
-type notInBackupsError struct{ error }
-
-func (e notInBackupsError) Unwrap() error { return e.error }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
 )
@@ -126,5 +127,5 @@ func (a *App) WarnUnread(unread error) error {
 		return nil
 	}
 	a.PrintNote("warning: %v", unread)
-	return CodeError{Code: ExitPartly}
+	return CodeError{Code: exitcode.Partly}
 }

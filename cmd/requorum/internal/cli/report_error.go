@@ -14,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/etcd"
@@ -112,11 +114,11 @@ func (a *App) describeAnswer(r agents.Refusal, offered *message.Offer) string {
 // printOffer prints and returns the commands that lead out of an error, if there are any.
 func (a *App) printOffer(err error) *message.Offer {
 	offer := a.offerAfter(err)
-	if a.OfferInstead != nil && ExitCode(err, 0) == ExitRefused {
+	if a.OfferInstead != nil && ExitCode(err, 0) == exitcode.Refused {
 		offer = cmp.Or(a.OfferInstead(), offer)
 	}
 
-	if repairContinues := a.IsRemedy && ExitCode(err, 0) == ExitPartly; offer != nil && !repairContinues {
+	if repairContinues := a.IsRemedy && ExitCode(err, 0) == exitcode.Partly; offer != nil && !repairContinues {
 		fmt.Fprint(a.Err, offer.TableIn(a.Width(a.Err)))
 	}
 	return offer
@@ -188,9 +190,6 @@ func AdviceIn(err error) string {
 	return ""
 }
 
-// ErrNoKeyFile means that the configured identity file does not exist.
-var ErrNoKeyFile = errors.New("the identity file is missing")
-
 // adviceFor returns advice that has no command, and that the error itself does not know.
 func adviceFor(err error) string {
 	switch {
@@ -198,7 +197,7 @@ func adviceFor(err error) string {
 		return ""
 	case errors.Is(err, restore.ErrDeclined):
 		return "nothing was changed; to continue, the name of the cluster must be typed as in the configuration"
-	case errors.Is(err, ErrNoKeyFile):
+	case errors.Is(err, cluster.ErrNoKeyFile):
 		return "put your copy of the key at that path, or give --identity-file FILE"
 	case errors.Is(err, archive.ErrCannotDecrypt) && !offersKey(err):
 		return "give the key that fits as identity_file in the configuration, or as --identity-file FILE"

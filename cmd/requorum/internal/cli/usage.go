@@ -13,14 +13,6 @@ import (
 	"github.com/requorum/requorum/internal/message"
 )
 
-// usageError is a mistake on the command line. Its exit code is 2.
-type usageError struct{ error }
-
-func (e usageError) Unwrap() error { return e.error }
-
-// Usage returns an error about the command line. Its exit code is 2.
-func Usage(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
-
 // ExactArgs is like cobra.ExactArgs, but its error names the missing argument.
 func (a *App) ExactArgs(names ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
@@ -30,7 +22,7 @@ func (a *App) ExactArgs(names ...string) cobra.PositionalArgs {
 		case len(args) < len(names):
 			return a.MissingArgument(cmd, names[len(args)])
 		case len(args) > len(names):
-			return Usage("too many arguments: %q; %s", args[len(names):], cmd.UseLine())
+			return message.Usage("too many arguments: %q; %s", args[len(names):], cmd.UseLine())
 		}
 		return nil
 	}
@@ -52,21 +44,21 @@ func (a *App) ClusterAndOptional(cmd *cobra.Command, args []string) error {
 func (a *App) MissingArgument(cmd *cobra.Command, argument string) error {
 	text := argument + " is missing: " + cmd.UseLine()
 	if argument != "CLUSTER" {
-		return Usage("%s", text)
+		return message.Usage("%s", text)
 	}
 
 	names, _ := a.ClusterNames(cmd) // the corrected command reports a store that fails
 	if len(names) == 0 {
 		if _, err := config.Find(a.ConfigFile); err != nil && !a.HasSourceFlags(cmd) {
-			return Usage("%v", SuggestStore(cmd.Flags(), err))
+			return message.Usage("%v", SuggestStore(cmd.Flags(), err))
 		}
-		return Usage("%s", text)
+		return message.Usage("%s", text)
 	}
 
 	if len(names) > 1 {
-		return Usage("%s; CLUSTER is %s", text, JoinOr(names))
+		return message.Usage("%s; CLUSTER is %s", text, message.JoinOr(names))
 	}
-	err := Usage("CLUSTER is missing: %s needs the name of the cluster, which is %s", cmd.Name(), names[0])
+	err := message.Usage("CLUSTER is missing: %s needs the name of the cluster, which is %s", cmd.Name(), names[0])
 	return &message.Error{Err: err, Offer: message.Of(a.RepeatWithCluster(cmd, names[0]))}
 }
 
@@ -82,7 +74,7 @@ func SuggestStore(flags *pflag.FlagSet, err error) error {
 func MaxArgs(n int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) > n {
-			return Usage("too many arguments: %q; %s", args[n:], cmd.UseLine())
+			return message.Usage("too many arguments: %q; %s", args[n:], cmd.UseLine())
 		}
 		return nil
 	}
@@ -101,9 +93,9 @@ func GroupCommand(cmd *cobra.Command) {
 			meant = cmd.SuggestionsFor(args[0])
 		}
 		if len(meant) > 0 {
-			hint = "did you mean " + JoinOr(meant) + "?"
+			hint = "did you mean " + message.JoinOr(meant) + "?"
 		}
-		return Usage("unknown command %q for %s; %s", args[0], cmd.CommandPath(), hint)
+		return message.Usage("unknown command %q for %s; %s", args[0], cmd.CommandPath(), hint)
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	cmd.SuggestionsMinimumDistance = 2

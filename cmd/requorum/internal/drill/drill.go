@@ -11,11 +11,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -73,13 +75,13 @@ clients. Patroni's failsafe mode keeps PostgreSQL up meanwhile. Watches and leas
 func runDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, name string, f drillFlags) error {
 	switch {
 	case f.live && from.Given():
-		return cli.Usage("--live needs a configuration with the members: leave --store out")
+		return message.Usage("--live needs a configuration with the members: leave --store out")
 	case f.live && (f.at != "" || f.compare):
-		return cli.Usage("--live takes a backup of its own and restores that: without --at and --compare")
+		return message.Usage("--live takes a backup of its own and restores that: without --at and --compare")
 	case f.lostAt != "" && (f.live || f.at != ""):
-		return cli.Usage("--lost-at restores the newest backup before that time: without --at and --live")
+		return message.Usage("--lost-at restores the newest backup before that time: without --at and --live")
 	case f.confirm != "" && !f.live:
-		return cli.Usage("--confirm belongs to --live")
+		return message.Usage("--confirm belongs to --live")
 	}
 	if _, err := history.ParseRef(f.at, cli.Now()); err != nil {
 		return err
@@ -98,13 +100,13 @@ func runDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, na
 	if err := checkStoredByFlags(ctx, t, f); err != nil {
 		return err
 	}
-	wiring.DetectCapture(ctx, t)
+	t.DetectCapture(ctx)
 
 	if t.Progress = t.Reporter; !t.Quiet {
 		t.Progress = restore.DrillSummary{Summary: &restore.Summary{Reporter: t.Reporter, Out: t.Prose(t.Err)}}
 	}
-	if f.live && t.Cluster.CannotSign() && !t.AllowUnsigned {
-		return cli.Usage("--live restores a backup of its own, which this machine cannot sign: give %s", archive.UnsignedFlag)
+	if f.live && t.Settings.CannotSign() && !t.AllowUnsigned {
+		return message.Usage("--live restores a backup of its own, which this machine cannot sign: give %s", archive.UnsignedFlag)
 	}
 	if f.live {
 		return drillLive(ctx, t, f)
@@ -140,9 +142,9 @@ func parseLoss(a *cli.App, text string) (time.Time, error) {
 	at, err := history.ParseTime(text, cli.Now())
 	switch {
 	case err != nil:
-		return at, cli.Usage("--lost-at: %v", err)
+		return at, message.Usage("--lost-at: %v", err)
 	case at.After(cli.Now()):
-		return at, cli.Usage("--lost-at: %s is in the future", at.Format(time.RFC3339))
+		return at, message.Usage("--lost-at: %s is in the future", at.Format(time.RFC3339))
 	}
 	a.PrintNote("%s is %s", text, at.Format(time.RFC3339))
 	return at, nil
@@ -150,9 +152,9 @@ func parseLoss(a *cli.App, text string) (time.Time, error) {
 
 // checkDrillable returns an error if no drill of the cluster can succeed.
 func checkDrillable(t *wiring.Target) error {
-	if len(t.Cluster.Recipients) > 0 && t.Cluster.IdentityFile == "" {
-		return cli.Usage("cluster %s: a drill cannot read the encrypted backups, because there is no identity_file: "+
-			"add it, or run the drill on a machine that has the key", t.Cluster.Name)
+	if len(t.Settings.Recipients) > 0 && t.Settings.IdentityFile == "" {
+		return message.Usage("cluster %s: a drill cannot read the encrypted backups, because there is no identity_file: "+
+			"add it, or run the drill on a machine that has the key", t.Settings.Name)
 	}
 	return nil
 }
@@ -170,7 +172,7 @@ func checkStoredByFlags(ctx context.Context, t *wiring.Target, f drillFlags) err
 
 	h := history.Load(ctx, repo)
 	if len(h.Snaps) == 0 {
-		missing := fmt.Errorf("%w: there is no backup of %s", catalog.ErrNothingToRestore, t.Cluster.Name)
+		missing := fmt.Errorf("%w: there is no backup of %s", catalog.ErrNothingToRestore, t.Settings.Name)
 		return t.AddOtherClusters(ctx, cmp.Or(h.SnapsErr, missing))
 	}
 
@@ -225,8 +227,8 @@ func finishDrill(t *wiring.Target, r drills.Report, err error, page string) erro
 	if r.Failure != nil {
 		err, code = others, r.Failure.Code
 	}
-	if code == cli.ExitOK && r.Readiness.HasFailed() {
-		code = cli.ExitPartly
+	if code == exitcode.OK && r.Readiness.HasFailed() {
+		code = exitcode.Partly
 	}
 	if err != nil { // before the report, which ends with the result
 		t.PrintError(err)
@@ -238,7 +240,7 @@ func finishDrill(t *wiring.Target, r drills.Report, err error, page string) erro
 	} else {
 		showDrill(t, r)
 	}
-	if code == cli.ExitOK {
+	if code == exitcode.OK {
 		return nil
 	}
 	return cli.CodeError{Code: code}

@@ -20,8 +20,8 @@ const liveEffects = "No acknowledged write of a key without a lease is lost. But
 
 // drillLive runs a drill on the real members, after a question.
 func drillLive(ctx context.Context, t *wiring.Target, f drillFlags) error {
-	name := t.Cluster.Name
-	if !t.Cluster.LiveDrills {
+	name := t.Settings.Name
+	if !t.Settings.LiveDrills {
 		return agents.Refusal{
 			What: fmt.Sprintf("cluster %s is not marked for live drills", name),
 			Risk: "a live drill stops etcd on every member and restores the cluster: etcd is down for a moment, and " +
@@ -39,7 +39,7 @@ func drillLive(ctx context.Context, t *wiring.Target, f drillFlags) error {
 		return err
 	}
 	t.OutliveHangup(t.Spool().Dir, name)
-	wiring.SayAsking(t)
+	t.SayAsking()
 	o, err := liveOptions(ctx, t, t.Reporter)
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ func drillLive(ctx context.Context, t *wiring.Target, f drillFlags) error {
 
 // showPlannedLive shows what a live drill would do.
 func showPlannedLive(ctx context.Context, t *wiring.Target) error {
-	r, err := t.Restorer(ctx, wiring.RestoreFlags{Yes: true})
+	r, err := t.Restorer(ctx, t.Request(wiring.RestoreFlags{Yes: true}))
 	if err != nil {
 		return err
 	}
@@ -65,8 +65,8 @@ func showPlannedLive(ctx context.Context, t *wiring.Target) error {
 		return err
 	}
 	fmt.Fprintf(t.Out, "would take a backup of %s, stop etcd on its %s, restore them from that backup and the later "+
-		"writes, wait for the clients, and keep the old data dirs\n", t.Cluster.Name,
-		catalog.Count(len(t.Cluster.Members), "member"))
+		"writes, wait for the clients, and keep the old data dirs\n", t.Settings.Name,
+		catalog.Count(len(t.Settings.Members), "member"))
 	writeLiveEffects(t.Prose(t.Out), warnings)
 	return nil
 }
@@ -84,14 +84,14 @@ func writeLiveEffects(w io.Writer, checks []message.Finding) {
 // checkConfirmable returns an error unless --confirm has the name of the cluster, or a person can be asked for it.
 // --yes does not answer this question.
 func checkConfirmable(t *wiring.Target, given string) error {
-	switch name := t.Cluster.Name; {
+	switch name := t.Settings.Name; {
 	case given != "" && given != name:
 		return agents.Refusal{
 			What: fmt.Sprintf("the name %q is not that of the cluster, %s", given, name),
 			Risk: "nothing was done",
 		}.Offering(message.Repeat(message.Flag{Name: "--confirm", Value: name}).OnlyIf("you mean " + name))
 	case given == "" && !cli.IsTerminal(t.In):
-		return cli.Usage("a live drill stops etcd on every member of %s and must be confirmed: there is no terminal "+
+		return message.Usage("a live drill stops etcd on every member of %s and must be confirmed: there is no terminal "+
 			"to ask on, so give --confirm %s", name, name)
 	}
 	return nil

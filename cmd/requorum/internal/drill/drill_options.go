@@ -11,6 +11,8 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/check"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
@@ -20,6 +22,7 @@ import (
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/embedded"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -30,31 +33,31 @@ func drillCommon(ctx context.Context, t *wiring.Target, how, id string) (drills.
 	if err != nil {
 		return drills.Common{}, err
 	}
-	digest, err := t.Config.Digest(t.Cluster.Name)
+	digest, err := t.Config.Digest(t.Settings.Name)
 	if err != nil {
 		return drills.Common{}, err
 	}
-	o := t.Cluster.Objectives
+	o := t.Settings.Objectives
 	v := t.Build
 	c := drills.Common{
-		ID: id, Cluster: t.Cluster.Name, Repository: repo,
+		ID: id, Cluster: t.Settings.Name, Repository: repo,
 		Asked: drills.Asked{RPO: time.Duration(o.RPO), RTO: time.Duration(o.RTO), DrillAge: time.Duration(o.DrillAge)},
-		Settings: drills.Settings{SHA256: digest, Quota: int64(t.Cluster.Thresholds.Quota),
+		Settings: drills.Settings{SHA256: digest, Quota: int64(t.Settings.Thresholds.Quota),
 			Members: "as configured", Program: "embedded"},
-		By:       drills.Starter{User: wiring.Operator(), Host: wiring.Hostname(), How: how},
+		By:       drills.Starter{User: cluster.DescribeUser(), Host: cluster.Hostname(), How: how},
 		Versions: drills.Versions{Requorum: v.Version, Commit: v.Commit, Etcd: apiversion.Version, Platform: v.Target},
 		Advise:   cli.AdviceIn, Code: func(err error) int { return cli.ExitCode(err, 0) }, Log: t.Log(),
 	}
 	switch {
 	case t.IsByFlags(): // they name no hosts and clients, and must not replace the stored answer of a configuration
 	case how == "schedule":
-		c.Readiness = t.ScheduledReadiness
+		c.Readiness = func(ctx context.Context) *diagnosis.Readiness { return check.ScheduledReadiness(ctx, t.Cluster) }
 	default:
-		c.Readiness = t.Readiness
+		c.Readiness = func(ctx context.Context) *diagnosis.Readiness { return check.Readiness(ctx, t.Cluster) }
 	}
-	if t.Cluster.DrillSigning != "" {
-		if c.Signer, err = drills.ReadSigner(string(t.Cluster.DrillSigning)); err != nil {
-			return c, fmt.Errorf("drill_signing_key_file of cluster %s: %w", t.Cluster.Name, err)
+	if t.Settings.DrillSigning != "" {
+		if c.Signer, err = drills.ReadSigner(string(t.Settings.DrillSigning)); err != nil {
+			return c, fmt.Errorf("drill_signing_key_file of cluster %s: %w", t.Settings.Name, err)
 		}
 	}
 	return c, nil
@@ -66,14 +69,14 @@ func drillOptions(ctx context.Context, t *wiring.Target, f drillFlags, how, id s
 	if err != nil {
 		return drills.Options{}, err
 	}
-	conn, err := t.Connection(t.Cluster.Connection)
+	conn, err := t.Connection(t.Settings.Connection)
 	if err != nil {
 		return drills.Options{}, err
 	}
 	servers := drills.SandboxOptions{
 		Program: drillProgram(ctx, t, common.Repository),
 		Login: restore.Credentials{Username: conn.Username, Password: conn.Password,
-			CommonName: wiring.CommonName(conn.TLS)},
+			CommonName: cluster.CommonName(conn.TLS)},
 	}
 	if servers.Program != "" {
 		if common.Versions.Etcd, err = drills.EtcdVersion(ctx, servers.Program); err != nil {
@@ -82,33 +85,33 @@ func drillOptions(ctx context.Context, t *wiring.Target, f drillFlags, how, id s
 		common.Settings.Program = servers.Program
 	}
 	o := drills.Options{
-		Common: common, At: f.at, QuotaBytes: int64(t.Cluster.Thresholds.Quota), Dir: string(t.Config.SpoolDir),
+		Common: common, At: f.at, QuotaBytes: int64(t.Settings.Thresholds.Quota), Dir: string(t.Config.SpoolDir),
 		Restore: restore.Options{
-			Owner: wiring.RunOwner(), Predict: dbfile.PredictHash, Replay: embedded.Replay,
+			Owner: cluster.RunOwner(), Predict: dbfile.PredictHash, Replay: embedded.Replay,
 			Command:      cmp.Or(t.Command(), "requorum"),
 			Version:      t.Build.Version,
-			AgentOptions: agents.Options{KeepPrefixes: wiring.Prefixes(t.Cluster.KeepLeased)},
+			AgentOptions: agents.Options{KeepPrefixes: cluster.Prefixes(t.Settings.KeepLeased)},
 		},
 	}
 	if err := drills.ConfigureSandbox(ctx, &o, servers); err != nil {
 		return drills.Options{}, err
 	}
-	for _, m := range t.Cluster.Members {
+	for _, m := range t.Settings.Members {
 		o.Names = append(o.Names, m.Name)
 	}
 	if o.Agents, err = drillAgents(t); err != nil {
 		return o, err
 	}
-	if t.Cluster.Capture > 0 {
-		o.StoredUntil = t.CheckTarget().StoredUntil
+	if t.Settings.Capture > 0 {
+		o.StoredUntil = check.TargetOf(t.Cluster).StoredUntil
 	}
 	if len(conn.Endpoints) > 0 && !t.HasDefaultEndpoint {
 		o.Quorum = func(ctx context.Context) decide.Quorum { return askQuorum(ctx, t) }
 	}
 	if f.compare {
 		if len(conn.Endpoints) == 0 {
-			return o, cli.Usage("--compare reads from the running cluster, and cluster %s has no endpoints in the "+
-				"configuration", t.Cluster.Name)
+			return o, message.Usage("--compare reads from the running cluster, and cluster %s has no endpoints in the "+
+				"configuration", t.Settings.Name)
 		}
 		o.Compare = func(ctx context.Context, m catalog.Manifest) (drills.Comparison, error) {
 			return drills.CompareWithCluster(ctx, conn, m)
@@ -134,8 +137,8 @@ func askQuorum(ctx context.Context, t *wiring.Target) decide.Quorum {
 // newest backup. "" means the built-in one.
 func drillProgram(ctx context.Context, t *wiring.Target, backups restore.Backups) string {
 	installed, err := exec.LookPath("etcd")
-	if t.Cluster.EtcdBinary != "" || err != nil {
-		return string(t.Cluster.EtcdBinary)
+	if t.Settings.EtcdBinary != "" || err != nil {
+		return string(t.Settings.EtcdBinary)
 	}
 	newest, ok := history.Load(ctx, backups).Latest() // the drill reports what it cannot read
 	if !ok {
@@ -160,7 +163,7 @@ func drillAgents(t *wiring.Target) ([]drills.Rehearsed, error) {
 		return nil, err
 	}
 	expect := map[string][]string{} // by the agent's name
-	for _, c := range t.Cluster.Agents {
+	for _, c := range t.Settings.Agents {
 		expect[c.Kind()+" "+c.Name()] = c.ExpectedKeys()
 	}
 	var all []drills.Rehearsed
@@ -180,18 +183,18 @@ func liveOptions(ctx context.Context, t *wiring.Target, reporter restore.Progres
 	if err != nil {
 		return drills.LiveOptions{}, err
 	}
-	r, err := t.Restorer(ctx, wiring.RestoreFlags{Yes: true, ReplaceHealthy: t.Cluster.Name})
+	r, err := t.Restorer(ctx, t.Request(wiring.RestoreFlags{Yes: true, ReplaceHealthy: t.Settings.Name}))
 	if err != nil {
 		return drills.LiveOptions{}, err
 	}
 	common.Progress = reporter
 	common.Settings.Program = "as installed on the members"
-	common.Versions.Etcd = cmp.Or(string(t.Cluster.TargetVersion), "as found")
+	common.Versions.Etcd = cmp.Or(string(t.Settings.TargetVersion), "as found")
 	return drills.LiveOptions{
-		Common: common, Restorer: r, Probes: t.Cluster.Probes(),
+		Common: common, Restorer: r, Probes: t.Settings.Probes(),
 		Backup: func(ctx context.Context, progress restore.Progress) (catalog.Manifest, []string, error) {
 			var stages backup.Progress = progress
-			result, err := t.Take(ctx, repo, wiring.TakeFlags{Prove: true}, stages)
+			result, err := t.Take(ctx, repo, cluster.TakeFlags{Prove: true}, stages)
 			return result.Manifest, result.Stores, err
 		},
 	}, nil
@@ -201,17 +204,17 @@ func liveOptions(ctx context.Context, t *wiring.Target, reporter restore.Progres
 func ProbeDrills(ctx context.Context, t *wiring.Target) (problems []config.Problem) {
 	add := func(key string, err error) {
 		if err != nil {
-			p := t.Config.At("clusters." + t.Cluster.Name + "." + key)
+			p := t.Config.At("clusters." + t.Settings.Name + "." + key)
 			p.What = err.Error()
 			problems = append(problems, p)
 		}
 	}
-	if t.Cluster.DrillSigning != "" {
-		_, err := drills.ReadSigner(string(t.Cluster.DrillSigning))
+	if t.Settings.DrillSigning != "" {
+		_, err := drills.ReadSigner(string(t.Settings.DrillSigning))
 		add("drill_signing_key_file", err)
 	}
-	if t.Cluster.EtcdBinary != "" {
-		_, err := drills.EtcdVersion(ctx, string(t.Cluster.EtcdBinary))
+	if t.Settings.EtcdBinary != "" {
+		_, err := drills.EtcdVersion(ctx, string(t.Settings.EtcdBinary))
 		add("etcd_binary", err)
 	}
 	return problems

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/drills"
@@ -57,8 +58,8 @@ func describeOutcome(r drills.Report) string {
 func showDrill(t *wiring.Target, r drills.Report) {
 	w := drillWriter{r, t}
 	verdict := describeOutcome(r)
-	lacksHosts := !t.IsByFlags() && !t.Restorable() && t.Cluster.Distribution == "" && t.Cluster.StatefulSet == nil
-	if lacksHosts && r.Outcome.Restored() && !wiring.IsRepairedOnNode(t.Cluster) { // its readiness names the command
+	lacksHosts := !t.IsByFlags() && !t.Restorable() && t.Settings.Distribution == "" && t.Settings.StatefulSet == nil
+	if lacksHosts && r.Outcome.Restored() && !cluster.IsRepairedOnNode(t.Settings) { // its readiness names the command
 		verdict += ", but without hosts: the members must be restored by a command on each"
 	}
 	if asked, _ := history.ParseRef(r.Source.Asked, r.Started.Local()); !asked.Moment.IsZero() {
@@ -235,7 +236,7 @@ func (w drillWriter) files() {
 		signed = "signed"
 	}
 	if w.of.IsDetailed() {
-		w.line("  report    %s/%s, %s", w.of.Cluster.Path, w.Report.Report, signed)
+		w.line("  report    %s/%s, %s", w.of.Settings.Path, w.Report.Report, signed)
 	}
 	w.line("  page      %s", w.of.Mention("drills show", w.ID, "--html", "FILE"))
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
@@ -14,7 +15,7 @@ import (
 )
 
 func printingTo(out io.Writer) *wiring.Target {
-	return &wiring.Target{Env: &wiring.Env{App: &cli.App{Out: out}}, Cluster: &config.Cluster{}}
+	return &wiring.Target{Env: &wiring.Env{App: &cli.App{Out: out}}, Cluster: &cluster.Cluster{Settings: &config.Cluster{}}}
 }
 
 func TestDrillIsShownInPlainWords(t *testing.T) {

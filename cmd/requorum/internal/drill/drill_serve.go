@@ -72,7 +72,7 @@ func DrillWork(t *wiring.Target) service.Work {
 				"see: requorum drills %s",
 			report.ID, report.Source.ID, report.Source.Time.UTC().Format("2006-01-02 15:04 MST"),
 			seconds(report.RTOSeconds), seconds(report.RPOSeconds), report.Readiness.Summary(), report.Report,
-			t.Cluster.Name)}, nil
+			t.Settings.Name)}, nil
 	}
 }
 
@@ -84,7 +84,7 @@ func (d *drillLog) Say(format string, args ...any) { d.Log.Info(fmt.Sprintf(form
 
 // LastDrill returns a function that finds the last successful drill. It is nil if the configuration expects no drills.
 func LastDrill(t *wiring.Target, repo *repository.Repository) func(context.Context) (*service.LastDrill, error) {
-	if len(t.Cluster.Schedules.Drill) == 0 && t.Cluster.Objectives.DrillAge == 0 {
+	if len(t.Settings.Schedules.Drill) == 0 && t.Settings.Objectives.DrillAge == 0 {
 		return nil
 	}
 	memory := new(drills.Memory)

@@ -60,7 +60,7 @@ func runDrills(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, a
 		if err != nil {
 			return err
 		}
-		of := clusterDrills{Cluster: t.Cluster.Name}
+		of := clusterDrills{Cluster: t.Settings.Name}
 		of.Drills, err = drills.Trend(ctx, repo, max(count, 1))
 		storeErr = errors.Join(storeErr, err)
 		var last time.Time
@@ -71,14 +71,14 @@ func runDrills(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, a
 			}
 		}
 		of.unknown = err != nil && of.Last == nil
-		if age := time.Duration(t.Cluster.Objectives.DrillAge); age > 0 && !of.unknown {
+		if age := time.Duration(t.Settings.Objectives.DrillAge); age > 0 && !of.unknown {
 			due := cli.Now().UTC()
 			if !last.IsZero() {
 				due = last.Add(age)
 			}
 			of.Due = &due
 		}
-		rows, err := service.Upcoming(ctx, t.Cluster, repo, cli.Now(), 1)
+		rows, err := service.Upcoming(ctx, t.Settings, repo, cli.Now(), 1)
 		storeErr = errors.Join(storeErr, err)
 		for _, s := range rows {
 			if s.Kind == string(service.KindDrill) && len(s.Next) > 0 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/drills"
@@ -50,7 +51,7 @@ Exit code 3 if a store does not answer. The clusters whose drills are unknown fo
 func drillsOfQuarter(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, name, page string) error {
 	quarter, err := drills.ParseQuarter(name, cli.Now())
 	if err != nil {
-		return cli.Usage("%v", err)
+		return message.Usage("%v", err)
 	}
 	targets, err := env.Targets(from, nil)
 	if err != nil {
@@ -65,11 +66,11 @@ func drillsOfQuarter(ctx context.Context, env *wiring.Env, from *wiring.SourceFl
 		}
 		past, err := drills.Trend(ctx, repo, 0)
 		storeErr = errors.Join(storeErr, err)
-		quarter.Add(t.Cluster.Name, past, err)
+		quarter.Add(t.Settings.Name, past, err)
 		h := history.Load(ctx, repo) // the drills have the error
-		last, _ := t.CheckTarget().LastReadiness(ctx, t.CheckTarget().Glance(ctx, repo, h))
+		last, _ := check.TargetOf(t.Cluster).LastReadiness(ctx, check.TargetOf(t.Cluster).Glance(ctx, repo, h))
 		quarter.AddReadiness(last)
-		keyFile = cmp.Or(keyFile, string(t.Cluster.DrillSigning))
+		keyFile = cmp.Or(keyFile, string(t.Settings.DrillSigning))
 	}
 	partly := env.WarnUnread(storeErr)
 	if page != "" {

@@ -120,8 +120,8 @@ func pickDrill(a *cli.App, all []storedDrill, ref string) (storedDrill, error) {
 	case 1:
 		return found[0], nil
 	case 0:
-		return storedDrill{}, cli.Usage("there is no report of a drill %q; to list all drills: %s", ref,
+		return storedDrill{}, message.Usage("there is no report of a drill %q; to list all drills: %s", ref,
 			a.Mention("drills"))
 	}
-	return storedDrill{}, cli.Usage("%q matches %d drills: write more of the id", ref, len(found))
+	return storedDrill{}, message.Usage("%q matches %d drills: write more of the id", ref, len(found))
 }

@@ -7,10 +7,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/message"
 )
 
 func newDrillsVerifyCommand(env *wiring.Env) *cobra.Command {
@@ -43,18 +45,18 @@ func verifyDrills(ctx context.Context, env *wiring.Env, args []string, keyText, 
 		if !strings.HasPrefix(keyText, "ed25519:") {
 			var err error
 			if text, err = disk.ReadFile(keyText); err != nil {
-				return cli.Usage("--public-key: %v", err)
+				return message.Usage("--public-key: %v", err)
 			}
 		}
 		var err error
 		if key, err = drills.ParsePublicKey(text); err != nil {
-			return cli.Usage("--public-key: %v", err)
+			return message.Usage("--public-key: %v", err)
 		}
 	}
 	found := []drills.Signature{}
 	if file != "" {
 		if len(args) > 0 || key == nil {
-			return cli.Usage("--file needs --public-key and nothing else")
+			return message.Usage("--file needs --public-key and nothing else")
 		}
 		stem := strings.TrimSuffix(file, ".json")
 		found = append(found, drills.VerifyFiles(file, key,
@@ -69,10 +71,10 @@ func verifyDrills(ctx context.Context, env *wiring.Env, args []string, keyText, 
 	for _, t := range targets {
 		own := key
 		if own == nil {
-			if t.Cluster.DrillSigning == "" {
-				return cli.Usage("cluster %s has no drill_signing_key_file: give --public-key", t.Cluster.Name)
+			if t.Settings.DrillSigning == "" {
+				return message.Usage("cluster %s has no drill_signing_key_file: give --public-key", t.Settings.Name)
 			}
-			signer, err := drills.ReadSigner(string(t.Cluster.DrillSigning))
+			signer, err := drills.ReadSigner(string(t.Settings.DrillSigning))
 			if err != nil {
 				return err
 			}
@@ -98,16 +100,16 @@ func verifyDrills(ctx context.Context, env *wiring.Env, args []string, keyText, 
 
 // showSignatures prints the verdict about each signature, and returns the exit code as an error.
 func showSignatures(a *cli.App, found []drills.Signature) error {
-	code := cli.ExitOK
+	code := exitcode.OK
 	var rows [][]string
 	for _, s := range found {
 		verdict := "ok"
 		switch {
 		case !s.Intact:
-			verdict, code = "NOT OK", cli.ExitVerify
+			verdict, code = "NOT OK", exitcode.Verify
 		case !s.OK:
 			verdict = "unsigned"
-			code = max(code, cli.ExitPartly)
+			code = max(code, exitcode.Partly)
 		}
 		rows = append(rows, []string{s.Drill, s.Store, verdict, s.Detail})
 	}
@@ -118,7 +120,7 @@ func showSignatures(a *cli.App, found []drills.Signature) error {
 	} else if err := a.Table([]string{"DRILL", "WHERE", "RESULT", "DETAIL"}, rows); err != nil {
 		return err
 	}
-	if code != cli.ExitOK {
+	if code != exitcode.OK {
 		return cli.CodeError{Code: code}
 	}
 	return nil

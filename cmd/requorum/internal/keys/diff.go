@@ -66,11 +66,11 @@ func splitDiffArgs(args []string, prefix string, isPrefix bool) (refs []string, 
 	isKey := len(args) > 1 && notState != nil && (isPrefix || len(args) == 3 || strings.HasPrefix(last, "/"))
 	switch {
 	case !isKey && (isPrefix || len(args) == 3):
-		return nil, keys, cli.Usage("KEY is missing, or looks like a revision, a time or an id: give --prefix=KEY")
+		return nil, keys, message.Usage("KEY is missing, or looks like a revision, a time or an id: give --prefix=KEY")
 	case !isKey:
 		return args, dbfile.WithPrefix(prefix), nil
 	case prefix != "":
-		return nil, keys, cli.Usage("either KEY or --prefix=%s", prefix)
+		return nil, keys, message.Usage("either KEY or --prefix=%s", prefix)
 	case isPrefix:
 		return args[:len(args)-1], dbfile.WithPrefix(last), nil
 	}
@@ -121,7 +121,7 @@ func diffRunning(ctx context.Context, t *wiring.Target, f *history.Finder, point
 		t.PrintNote("warning: the members have different data, and the majority is compared: %s", d.What)
 	} else if d.What != "" {
 		return fmt.Errorf("the members have different data, and no majority agrees: %s; see: %s", d.What,
-			t.Mention("check", t.Cluster.Name))
+			t.Mention("check", t.Settings.Name))
 	}
 	revision, after, err := history.CurrentKeys(ctx, client, keys)
 	if err != nil {

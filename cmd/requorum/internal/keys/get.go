@@ -53,13 +53,13 @@ Metadata is in -o json.`,
 
 func runGet(ctx context.Context, env *wiring.Env, f getFlags, name, key string) error {
 	if f.keysOnly && f.valueOnly {
-		return cli.Usage("either --keys-only or --print-value-only")
+		return message.Usage("either --keys-only or --print-value-only")
 	}
 	if f.at == "0" { // as for etcdctl
 		f.at = ""
 	}
 	if key == "" && !f.prefix {
-		return cli.Usage("KEY is empty: for all keys, add --prefix")
+		return message.Usage("KEY is empty: for all keys, add --prefix")
 	}
 	t, err := env.TargetToRead(&f.from, name)
 	if err != nil {

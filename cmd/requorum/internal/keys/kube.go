@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/disk"
@@ -61,7 +63,7 @@ func (k *kubeCall) define(env *wiring.Env, cmd *cobra.Command, run func(context.
 		}
 		for _, name := range []string{"namespace", "selector", "context", "kubeconfig", "to", "undo"} {
 			if f := cmd.Flag(name); f != nil && f.Changed && strings.TrimSpace(f.Value.String()) == "" {
-				return cli.Usage("--%s is empty", name)
+				return message.Usage("--%s is empty", name)
 			}
 		}
 		return cli.MaxArgs(3)(cmd, args)
@@ -76,9 +78,9 @@ func (k *kubeCall) define(env *wiring.Env, cmd *cobra.Command, run func(context.
 		defer k.reader.Close()
 		k.words = args[1:]
 		if err = run(cmd.Context()); err == nil && k.skipped > 0 {
-			return cli.CodeError{Code: cli.ExitPartly}
+			return cli.CodeError{Code: exitcode.Partly}
 		} else if errors.Is(err, catalog.ErrNothingToRestore) {
-			return cli.NotInBackups(err)
+			return cluster.NotInBackups(err)
 		}
 		return err
 	}
@@ -109,8 +111,8 @@ func (k *kubeCall) addShowSecrets(cmd *cobra.Command) {
 }
 
 func (k *kubeCall) openReader(ctx context.Context) (err error) {
-	k.places.Take = backup.TakeOptions{Cluster: k.Cluster.Name, Spool: k.Spool(), Command: k.Command(),
-		Version: k.Build.Version, Host: wiring.Hostname(), User: wiring.Operator()}
+	k.places.Take = backup.TakeOptions{Cluster: k.Settings.Name, Spool: k.Spool(), Command: k.Command(),
+		Version: k.Build.Version, Host: cluster.Hostname(), User: cluster.DescribeUser()}
 	if k.places.Stores, err = k.RepositoryOptions(ctx); err != nil {
 		return err
 	}
@@ -118,7 +120,7 @@ func (k *kubeCall) openReader(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	k.reader = &undelete.ObjectReader{Prefix: path.Join("/", cmp.Or(k.prefix, k.Cluster.KubernetesPrefixes()[0])) + "/",
+	k.reader = &undelete.ObjectReader{Prefix: path.Join("/", cmp.Or(k.prefix, k.Settings.KubernetesPrefixes()[0])) + "/",
 		Keys: kube.Keys{}, KeysOf: func(ctx context.Context, snap catalog.Snapshot) (kube.Keys, error) {
 			stored, err := kube.LoadFiles(ctx, repo, snap)
 			return stored.Keys(), err
@@ -126,7 +128,7 @@ func (k *kubeCall) openReader(ctx context.Context) (err error) {
 	for _, file := range k.encryption {
 		text, err := disk.ReadFile(file)
 		if err = cmp.Or(err, k.reader.Keys.Add(text)); err != nil {
-			return cli.Usage("--encryption-config %s: %v", file, err)
+			return message.Usage("--encryption-config %s: %v", file, err)
 		}
 	}
 	k.reader.Finder, err = k.FinderIn(ctx, repo)
@@ -138,7 +140,7 @@ func (k *kubeCall) openReader(ctx context.Context) (err error) {
 func (k *kubeCall) query(ctx context.Context, words []string, points ...history.Point) (q undelete.Query, err error) {
 	if k.selector != "" {
 		if q.Labels, err = kubeapi.ParseSelector(k.selector); err != nil {
-			return q, cli.Usage("--selector: %v", err)
+			return q, message.Usage("--selector: %v", err)
 		}
 	}
 	own, err := k.login.Namespace()
@@ -150,7 +152,7 @@ func (k *kubeCall) query(ctx context.Context, words []string, points ...history.
 	}
 	kinds, name, named := strings.Cut(strings.Join(words, "/"), "/")
 	if q.Name = name; named && name == "" || strings.Contains(name, "/") {
-		return q, cli.Usage("%s: expected KIND, or one KIND/NAME", strings.Join(words, " "))
+		return q, message.Usage("%s: expected KIND, or one KIND/NAME", strings.Join(words, " "))
 	}
 	q.Kinds, err = k.reader.FindKinds(ctx, kinds, func() []history.Point {
 		if points == nil {
@@ -161,7 +163,7 @@ func (k *kubeCall) query(ctx context.Context, words []string, points ...history.
 		return points
 	})
 	if errors.Is(err, undelete.ErrKind) {
-		return q, cli.Usage("%v", err)
+		return q, message.Usage("%v", err)
 	}
 	return q, err
 }

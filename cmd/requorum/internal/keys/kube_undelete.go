@@ -54,7 +54,7 @@ objects are not back as asked for, or not ready.`,
 		case len(args) == 1 && !cmd.Flag("undo").Changed:
 			return env.MissingArgument(cmd, "KIND/NAME")
 		case k.undo != "" && (len(args) > 1 || f.at != ""):
-			return cli.Usage("--undo puts back all that was saved: without KIND/NAME and --at")
+			return message.Usage("--undo puts back all that was saved: without KIND/NAME and --at")
 		}
 		return checkArgs(cmd, args)
 	}
@@ -73,7 +73,7 @@ objects are not back as asked for, or not ready.`,
 
 func (k *kubeCall) undelete(ctx context.Context, f undeleteFlags) error {
 	if !f.yes && !f.dryRun && !cli.IsTerminal(k.In) {
-		return cli.NeedsYes("there is no terminal to ask on, so give --yes; --plan shows it")
+		return message.NeedsYes("there is no terminal to ask on, so give --yes; --plan shows it")
 	}
 	plan, err := k.planUndelete(ctx, f)
 	if err != nil {
@@ -130,9 +130,9 @@ func (k *kubeCall) applyUndelete(ctx context.Context, plan *undelete.Plan, timeo
 
 // undoCommand returns the command that puts saved objects back.
 func (k *kubeCall) undoCommand(id string) string {
-	undo := message.Run("kube undelete", k.Cluster.Name).With(message.Flag{Name: "--undo", Value: id}).
+	undo := message.Run("kube undelete", k.Settings.Name).With(message.Flag{Name: "--undo", Value: id}).
 		With(k.accessFlags()...)
-	if k.Cluster.CannotSign() { // so the saved objects have no signature
+	if k.Settings.CannotSign() { // so the saved objects have no signature
 		undo = undo.With(message.Switch(archive.UnsignedFlag))
 	}
 	return k.Spell(undo.Command)
@@ -182,7 +182,7 @@ func (k *kubeCall) planUndelete(ctx context.Context, f undeleteFlags) (*undelete
 			return nil, err
 		}
 	}
-	past.Cluster = k.Cluster.Name
+	past.Cluster = k.Settings.Name
 	return undelete.NewPlan(ctx, k.reader, api, past,
 		undelete.Options{Skip: skip, Overwrite: f.overwrite || k.undo != "", Form: k.form, Access: k.accessFlags()})
 }
@@ -222,7 +222,7 @@ func (k *kubeCall) findPast(ctx context.Context, f undeleteFlags) (past undelete
 	case err != nil:
 		return past, cmp.Or(noRelease, err)
 	case q.Name == "" || len(q.Kinds) != 1:
-		return past, cli.Usage("expected one KIND/NAME; namespace/NAME with --at brings back all that a namespace lacks")
+		return past, message.Usage("expected one KIND/NAME; namespace/NAME with --at brings back all that a namespace lacks")
 	}
 	return find(undelete.Target{Query: q, OrChange: f.overwrite})
 }

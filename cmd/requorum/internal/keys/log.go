@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/dbfile"
@@ -82,7 +83,7 @@ etcd stores no times: a change happened between the two times that are shown.
 
 // offerAsKey adds the command in which the only argument is a key to an error, if the only cluster has another name.
 func offerAsKey(a *cli.App, cmd *cobra.Command, arg string, err error) error {
-	if cli.ExitCode(err, 0) != cli.ExitUsage && !errors.Is(err, catalog.ErrNothingToRestore) {
+	if cli.ExitCode(err, 0) != exitcode.Usage && !errors.Is(err, catalog.ErrNothingToRestore) {
 		return err
 	}
 
@@ -99,7 +100,7 @@ func changedKeys(a *cli.App, prefix prefixFlag, args []string) (name string, key
 	key := prefix.key
 	if len(args) == 2 {
 		if key != "" {
-			return "", keys, cli.Usage("either KEY or --prefix=%s", key)
+			return "", keys, message.Usage("either KEY or --prefix=%s", key)
 		}
 		key = args[1]
 		if i := slices.Index(a.Args, "--prefix"); i >= 0 && i+1 < len(a.Args) && a.Args[i+1] == name &&
@@ -107,7 +108,7 @@ func changedKeys(a *cli.App, prefix prefixFlag, args []string) (name string, key
 			name, key = key, name
 		}
 		if key == "" && !prefix.set {
-			return "", keys, cli.Usage("KEY is empty: for all keys, leave it out")
+			return "", keys, message.Usage("KEY is empty: for all keys, leave it out")
 		}
 	}
 	if prefix.set || len(args) == 1 {
@@ -197,7 +198,7 @@ func findParts(ctx context.Context, t *wiring.Target, finder *history.Finder, f 
 		return nil, err
 	}
 	if last > 0 && first > last {
-		return nil, cli.Usage("--since %s is after --until %s", f.since, f.until)
+		return nil, message.Usage("--since %s is after --until %s", f.since, f.until)
 	}
 	parts, err := finder.Parts(ctx, first, last)
 	return parts, t.AddOtherClusters(ctx, err)

@@ -13,6 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/check"
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
@@ -126,13 +129,13 @@ func isNoCluster(a *cli.App, cmd *cobra.Command, arg string) bool {
 
 // Mistakes in the flags of restore-keys.
 var (
-	errEmptyPrefix  = cli.Usage("--prefix is empty: for every key of the cluster, give --all-keys")
-	errEmptyKey     = cli.Usage("--key is empty")
-	errAllAndSome   = cli.Usage("either --all-keys, or --prefix and --key")
-	errUndoAndAt    = cli.Usage("either --undo or --at")
-	errResetNeedsAt = cli.Usage("--overwrite and --exact need --at: the state to which existing keys are reset")
-	errUndoAndFile  = cli.Usage("either --undo or --from")
-	errNoSelection  = cli.Usage("KEY is missing: which keys to put back; with --prefix, all that begin with it")
+	errEmptyPrefix  = message.Usage("--prefix is empty: for every key of the cluster, give --all-keys")
+	errEmptyKey     = message.Usage("--key is empty")
+	errAllAndSome   = message.Usage("either --all-keys, or --prefix and --key")
+	errUndoAndAt    = message.Usage("either --undo or --at")
+	errResetNeedsAt = message.Usage("--overwrite and --exact need --at: the state to which existing keys are reset")
+	errUndoAndFile  = message.Usage("either --undo or --from")
+	errNoSelection  = message.Usage("KEY is missing: which keys to put back; with --prefix, all that begin with it")
 )
 
 // RunRestoreKeys puts keys back into the running cluster name.
@@ -142,7 +145,7 @@ func RunRestoreKeys(ctx context.Context, env *wiring.Env, f RestoreKeysFlags, na
 	}
 	f.hasTerminal = cli.IsTerminal(env.In)
 	if f.mayAsk() && !f.hasTerminal {
-		return cli.NeedsYes("there is no terminal to ask on, so give --yes; --plan shows what would be written")
+		return message.NeedsYes("there is no terminal to ask on, so give --yes; --plan shows what would be written")
 	}
 
 	isStoreless := (f.from.HasFile() || f.undo != "") && env.LacksStore(&f.from)
@@ -156,7 +159,7 @@ func RunRestoreKeys(ctx context.Context, env *wiring.Env, f RestoreKeysFlags, na
 	if f.from.Redirects() {
 		f.again = append(f.again, message.Flag{Name: "--endpoints", Value: strings.Join(f.from.Endpoints, ",")})
 	}
-	if t.Cluster.CannotSign() { // so the saved keys have no signature
+	if t.Settings.CannotSign() { // so the saved keys have no signature
 		f.again = append(f.again, message.Switch(archive.UnsignedFlag))
 	}
 
@@ -200,7 +203,7 @@ func (f *RestoreKeysFlags) findTarget(ctx context.Context, env *wiring.Env, name
 	if err != nil {
 		return nil, err
 	}
-	env.UseFlags(t.Cluster.Name) // the undo must reach the same etcd
+	env.UseFlags(t.Settings.Name) // the undo must reach the same etcd
 	env.Sweep(ctx, t.Spool().Dir)
 	return t, nil
 }
@@ -220,8 +223,8 @@ type keysRun struct {
 // success, the caller closes r.finder.
 func (r *keysRun) openPast(ctx context.Context) (point history.Point, err error) {
 	t := r.target
-	r.places.Take = backup.TakeOptions{Cluster: t.Cluster.Name, Spool: t.Spool(), Command: t.Command(),
-		Version: t.Build.Version, Host: wiring.Hostname(), User: wiring.Operator()}
+	r.places.Take = backup.TakeOptions{Cluster: t.Settings.Name, Spool: t.Spool(), Command: t.Command(),
+		Version: t.Build.Version, Host: cluster.Hostname(), User: cluster.DescribeUser()}
 	r.places.Stores, err = t.RepositoryOptions(ctx)
 	if err != nil {
 		return point, err
@@ -234,7 +237,7 @@ func (r *keysRun) openPast(ctx context.Context) (point history.Point, err error)
 
 	if id := r.flags.undo; id != "" && r.places.HasNoStore {
 		if _, isSaved := history.Load(ctx, r.repo).Backup(id); !isSaved {
-			return point, cli.Usage("%s has no safety copy %s: give the -c, --store or --spool-dir of the run that saved it",
+			return point, message.Usage("%s has no safety copy %s: give the -c, --store or --spool-dir of the run that saved it",
 				t.Spool().Dir, id)
 		}
 	}
@@ -258,7 +261,7 @@ func (r *keysRun) openPast(ctx context.Context) (point history.Point, err error)
 
 // newRequest returns what the flags and the configuration ask for.
 func (r *keysRun) newRequest(ctx context.Context, point history.Point) undelete.KeysRequest {
-	f, configured := r.flags, r.target.Cluster
+	f, configured := r.flags, r.target.Settings
 
 	request := f.request
 	request.Point, request.Undo, request.Searches = point, f.undo != "", !f.namesState()
@@ -288,7 +291,7 @@ func (r *keysRun) carryOut(ctx context.Context, plan undelete.KeysPlan, d writeD
 
 	mayBeMissed := r.flags.At != "" && t.File == nil && r.finder.Unlisted() == nil
 	if err == nil && d.changesCluster() && mayBeMissed {
-		t.CheckTarget().SettleMissed(ctx, r.repo)
+		check.TargetOf(t.Cluster).SettleMissed(ctx, r.repo)
 	}
 
 	if isInterrupted := err != nil && done.Saved != ""; isInterrupted {
@@ -299,7 +302,7 @@ func (r *keysRun) carryOut(ctx context.Context, plan undelete.KeysPlan, d writeD
 			"for the earlier state, give --at %s", r.spellLog(), plan.Point.Ref())
 	}
 
-	if code := chooseExitCode(r.flags, plan, done); err == nil && code != cli.ExitOK {
+	if code := chooseExitCode(r.flags, plan, done); err == nil && code != exitcode.OK {
 		err = cli.CodeError{Code: code}
 	}
 	return printOutcome(t, r.flags, plan.Point, plan.Steps, done, err)
@@ -322,7 +325,7 @@ func (r *keysRun) describeRepetition(plan undelete.KeysPlan) string {
 // spellUndo returns the command that puts the keys of a safety copy back. A script may run it in another directory, and
 // a variable may be set for one command, so it names the configuration in these cases.
 func spellUndo(t *wiring.Target, f RestoreKeysFlags, saved string) string {
-	undo := message.Run("restore-keys", t.Cluster.Name).With(message.Each("--undo", saved)...).With(f.again...).Command
+	undo := message.Run("restore-keys", t.Settings.Name).With(message.Each("--undo", saved)...).With(f.again...).Command
 	isForScript := t.JSON() || !cli.IsScreen(t.App)
 	if isForScript || os.Getenv(config.FileVariable) != "" {
 		undo.Program = t.Command()
@@ -362,7 +365,7 @@ func (r *keysRun) confirmWrites(ctx context.Context, d writeDecision) error {
 		if t.IsByFlags() || r.flags.from.Redirects() { // the cluster's name does not show which etcd the flags reach
 			where = " at " + strings.Join(r.client.Endpoints(), ", ")
 		}
-		t.PrintNote("This changes %s in the running cluster %q%s.", keys, t.Cluster.Name, where)
+		t.PrintNote("This changes %s in the running cluster %q%s.", keys, t.Settings.Name, where)
 
 		shown, show := r.offerValues(d)
 		confirmed, err := wiring.AskNameOrShow(ctx, t, shown, show)

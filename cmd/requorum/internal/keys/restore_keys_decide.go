@@ -5,7 +5,7 @@ package keys
 import (
 	"slices"
 
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/repair/undelete"
 )
 
@@ -94,11 +94,11 @@ func chooseExitCode(f RestoreKeysFlags, plan undelete.KeysPlan, done undelete.Ke
 	requested := max(1, len(f.keys)+len(f.Prefixes))
 	switch {
 	case f.dryRun && !plan.IsSearchCut(): // otherwise the plan itself may be incomplete
-		return cli.ExitOK
+		return exitcode.OK
 	case len(plan.Unknown) >= requested && !plan.HasDoubts:
-		return cli.ExitNothing
+		return exitcode.Nothing
 	case plan.IsIncomplete, done.Left > 0: // a client has changed them meanwhile, or they are too large
-		return cli.ExitPartly
+		return exitcode.Partly
 	}
-	return cli.ExitOK
+	return exitcode.OK
 }

@@ -95,12 +95,12 @@ func (r *keysRun) noteNothing(plan undelete.KeysPlan) {
 
 // spellLog returns the command that shows the changes of the cluster.
 func (r *keysRun) spellLog() string {
-	return r.target.Spell(message.Run("log", r.target.Cluster.Name).Command)
+	return r.target.Spell(message.Run("log", r.target.Settings.Name).Command)
 }
 
 // spellValues returns the command that shows the values which a key has had.
 func (r *keysRun) spellValues(key string, flags ...message.Flag) string {
-	log := message.Run("log", r.target.Cluster.Name, key).With(message.Switch("--values")).With(flags...)
+	log := message.Run("log", r.target.Settings.Name, key).With(message.Switch("--values")).With(flags...)
 	return r.target.Spell(log.Command)
 }
 
@@ -218,11 +218,11 @@ func (r *keysRun) offerLongerSearch(plan undelete.KeysPlan) {
 
 	for _, k := range plan.Named {
 		if k.SearchEnd > 0 {
-			offer(history.ShowKey(k.Now.Key), k.SearchEnd, message.Run("log", t.Cluster.Name, k.Now.Key))
+			offer(history.ShowKey(k.Now.Key), k.SearchEnd, message.Run("log", t.Settings.Name, k.Now.Key))
 		}
 	}
 	if plan.SearchEnd > 0 {
-		offer("a deletion", plan.SearchEnd, message.Run("log", t.Cluster.Name))
+		offer("a deletion", plan.SearchEnd, message.Run("log", t.Settings.Name))
 	}
 }
 
@@ -232,7 +232,7 @@ func (r *keysRun) offerEarlierLines(key string) {
 		return
 	}
 
-	log := message.Run("log", r.target.Cluster.Name, key).With(message.Flag{Name: "--since", Value: "1"})
+	log := message.Run("log", r.target.Settings.Name, key).With(message.Flag{Name: "--since", Value: "1"})
 	r.target.PrintNote("if it was deleted before the last restore, this shows when: %s", r.target.Spell(log.Command))
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/check"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/decide"
@@ -58,7 +59,7 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 	if err != nil {
 		return err
 	}
-	ctx, end := wiring.WaitOnce(ctx)
+	ctx, end := cluster.WaitOnce(ctx)
 	defer end()
 	c, err := gatherCheck(ctx, t, wait)
 	if err != nil {
@@ -80,7 +81,7 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 			return err
 		}
 	} else {
-		showCheck(env.App, c, t.Cluster.Objectives.ReadinessAge > 0)
+		showCheck(env.App, c, t.Settings.Objectives.ReadinessAge > 0)
 	}
 	if code := checkCodes[c.Worst()]; code != cli.CheckOK {
 		return cli.CodeError{Code: code}
@@ -95,7 +96,7 @@ func nameOtherClusters(ctx context.Context, t *wiring.Target, problems []message
 	if i < 0 {
 		return
 	}
-	others, corrections := wiring.OfferOtherClusters(ctx, t)
+	others, corrections := t.OfferOtherClusters(ctx)
 	if len(corrections) == 0 {
 		return
 	}
@@ -110,7 +111,7 @@ func nameOtherClusters(ctx context.Context, t *wiring.Target, problems []message
 func gatherCheck(ctx context.Context, t *wiring.Target, wait time.Duration) (*check.Result, error) {
 	var preview func(*check.Result)
 	if cli.IsTerminal(message.RawWriter(t.Out)) {
-		wiring.SayAsking(t)
+		t.SayAsking()
 		stop := previewEndpoints(ctx, t)
 		defer stop()
 		preview = func(c *check.Result) {
@@ -121,9 +122,9 @@ func gatherCheck(ctx context.Context, t *wiring.Target, wait time.Duration) (*ch
 		ctx = timeout.WithoutNotices(ctx)
 	}
 
-	wiring.AskAhead(ctx, t)
-	wiring.DetectCapture(ctx, t)
-	target := t.CheckTarget()
+	t.AskAhead(ctx)
+	t.DetectCapture(ctx)
+	target := check.TargetOf(t.Cluster)
 	target.Preview = preview
 	return check.Run(ctx, target, wait)
 }

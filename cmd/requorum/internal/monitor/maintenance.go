@@ -9,8 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/service"
 	"github.com/requorum/requorum/storage/catalog"
@@ -31,13 +33,13 @@ stored beside the backups, where every replica of serve reads it. A new announce
 			lasts, err := setting.ParseDuration(length)
 			switch {
 			case end && cmd.Flags().Changed("for"):
-				return cli.Usage("--for and --end exclude each other")
+				return message.Usage("--for and --end exclude each other")
 			case end:
 				lasts = 0
 			case err != nil:
-				return cli.Usage("--for: %v", err)
+				return message.Usage("--for: %v", err)
 			case lasts <= 0 || lasts > service.LongestMaintenance:
-				return cli.Usage("--for %s: maintenance lasts up to %s", length, catalog.Age(service.LongestMaintenance))
+				return message.Usage("--for %s: maintenance lasts up to %s", length, catalog.Age(service.LongestMaintenance))
 			}
 			return announceMaintenance(cmd.Context(), env, args[0], lasts)
 		},
@@ -65,7 +67,7 @@ func announceMaintenance(ctx context.Context, env *wiring.Env, name string, last
 	began := cli.Now().UTC().Truncate(time.Second)
 	until := began.Add(lasts)
 	err = repo.Record(ctx, catalog.Run{ID: catalog.NewID(catalog.KindRun), Kind: catalog.MaintenanceRecords,
-		Outcome: "announced", Cluster: t.Cluster.Name, Host: wiring.Hostname(), User: wiring.Operator(),
+		Outcome: "announced", Cluster: t.Settings.Name, Host: cluster.Hostname(), User: cluster.DescribeUser(),
 		Version: t.Build.Version, Started: began,
 		Ended: until})
 	switch {
@@ -74,10 +76,10 @@ func announceMaintenance(ctx context.Context, env *wiring.Env, name string, last
 	case err != nil:
 		err = fmt.Errorf("%w: %w", backup.ErrPartial, err)
 	}
-	result := announcement{Cluster: t.Cluster.Name, Until: &until}
-	message := "maintenance of " + t.Cluster.Name + " until " + until.Format(time.RFC3339)
+	result := announcement{Cluster: t.Settings.Name, Until: &until}
+	message := "maintenance of " + t.Settings.Name + " until " + until.Format(time.RFC3339)
 	if lasts == 0 {
-		result.Until, message = nil, "maintenance of "+t.Cluster.Name+" has ended"
+		result.Until, message = nil, "maintenance of "+t.Settings.Name+" has ended"
 	}
 	if env.JSON() {
 		return env.PrintResult(result, err)

@@ -10,9 +10,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/notify"
 )
 
@@ -47,18 +49,18 @@ func testReceivers(ctx context.Context, env *wiring.Env) error {
 	if err != nil {
 		return err
 	}
-	to, err := config.NewReceivers(cfg, wiring.Hostname(), config.Receivers{})
+	to, err := config.NewReceivers(cfg, cluster.Hostname(), config.Receivers{})
 	if err != nil {
 		return err
 	}
 	if len(to.Targets) == 0 {
-		return cli.Usage("%s has no receivers: add a webhook, slack or email to notify.to", cfg.File)
+		return message.Usage("%s has no receivers: add a webhook, slack or email to notify.to", cfg.File)
 	}
 	results := make([]testedReceiver, len(to.Targets))
 	var sending errgroup.Group
 	for i, t := range to.Targets {
 		sending.Go(func() error {
-			response, err := notify.Test(ctx, t.Receiver, wiring.Hostname(), time.Now())
+			response, err := notify.Test(ctx, t.Receiver, cluster.Hostname(), time.Now())
 			results[i] = testedReceiver{Receiver: t.Name, Kind: t.Receiver.Kind(), OK: err == nil, Response: response}
 			if err != nil {
 				results[i].Error = err.Error()

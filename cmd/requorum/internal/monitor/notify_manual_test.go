@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
@@ -56,12 +57,12 @@ func startNotifier(t *testing.T, env *wiring.Env) *notify.Notifier {
 	if err != nil {
 		t.Fatal(err)
 	}
-	to, err := config.NewReceivers(cfg, wiring.Hostname(), config.Receivers{})
+	to, err := config.NewReceivers(cfg, cluster.Hostname(), config.Receivers{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	to.Wait = 0
-	n := notify.New(notify.Options{Audience: to.Audience, Host: wiring.Hostname()})
+	n := notify.New(notify.Options{Audience: to.Audience, Host: cluster.Hostname()})
 	var running sync.WaitGroup
 	running.Go(func() { n.Run(t.Context()) })
 	t.Cleanup(running.Wait)

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 )
@@ -73,10 +74,10 @@ func TestNotifyTest(t *testing.T) {
 		paths []string
 		code  int
 	}{
-		"all":  {[]string{"/works/1", "/works/2"}, cli.ExitOK},
-		"some": {[]string{"/works/1", "/gone"}, cli.ExitPartly},
-		"none": {[]string{"/gone"}, cli.ExitError},
-		"body": {[]string{"/chat"}, cli.ExitError},
+		"all":  {[]string{"/works/1", "/works/2"}, exitcode.OK},
+		"some": {[]string{"/works/1", "/gone"}, exitcode.Partly},
+		"none": {[]string{"/gone"}, exitcode.Error},
+		"body": {[]string{"/chat"}, exitcode.Error},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := startReceivers(t)
@@ -94,7 +95,7 @@ func TestNotifyTest(t *testing.T) {
 					t.Errorf("the result of %s is %+v", path, got)
 				}
 			}
-			if c.code != cli.ExitError && !strings.Contains(r.all(), "this is a test message") {
+			if c.code != exitcode.Error && !strings.Contains(r.all(), "this is a test message") {
 				t.Errorf("the receivers got %q", r.all())
 			}
 		})
@@ -104,7 +105,7 @@ func TestNotifyTest(t *testing.T) {
 func TestNotifyTestShowsResponses(t *testing.T) {
 	a, out := notifying(t, startReceivers(t), "/works", "/chat")
 	a.Output = "text"
-	if code := cli.ExitCode(testReceivers(t.Context(), &wiring.Env{App: a}), 0); code != cli.ExitPartly {
+	if code := cli.ExitCode(testReceivers(t.Context(), &wiring.Env{App: a}), 0); code != exitcode.Partly {
 		t.Errorf("exit code %d", code)
 	}
 	for _, want := range []string{"accepted the message: 200 OK: queued", "FAILED", `"error":"no such hook"`} {

@@ -49,7 +49,7 @@ func runSchedules(ctx context.Context, env *wiring.Env, from wiring.SourceFlags,
 		if err != nil {
 			return err
 		}
-		rows, err := service.Upcoming(ctx, t.Cluster, repo, now, count)
+		rows, err := service.Upcoming(ctx, t.Settings, repo, now, count)
 		away = errors.Join(away, err)
 		all = append(all, rows...)
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/check"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/backups"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/drill"
@@ -20,6 +22,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/diagnosis"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/repair/defrag"
 	"github.com/requorum/requorum/service"
 	"github.com/requorum/requorum/storage"
@@ -98,7 +101,7 @@ func serveLogger(app *cli.App, format string) (*slog.Logger, error) {
 	case "json":
 		return slog.New(slog.NewJSONHandler(app.Err, o)), nil
 	}
-	return nil, cli.Usage("--log-format %s: the format is text or json", format)
+	return nil, message.Usage("--log-format %s: the format is text or json", format)
 }
 
 // loadServe loads the configuration and applies the flags to it.
@@ -111,7 +114,7 @@ func loadServe(env *wiring.Env, f serveFlags) (*config.Config, error) {
 		return nil, err
 	}
 	for _, cl := range cfg.Clusters {
-		if err := f.from.Override(&wiring.Target{Env: env, Config: cfg, Cluster: cl}); err != nil {
+		if err := f.from.Override(env.Of(cfg, cl)); err != nil {
 			return nil, err
 		}
 	}
@@ -127,7 +130,7 @@ func (f serveFlags) apply(cfg *config.Config, log *slog.Logger) error {
 		return nil
 	}
 	if err := cfg.Serve.Guard(f.listen); err != nil {
-		return cli.Usage("--listen %v", err)
+		return message.Usage("--listen %v", err)
 	}
 	cfg.Serve.Listen = f.listen
 	return nil
@@ -150,13 +153,13 @@ func runServe(ctx context.Context, env *wiring.Env, f serveFlags, name string) e
 	o := service.Options{
 		Reload: hup, BackUp: usr1, Sweep: env.Sweep,
 		Progress: func(log *slog.Logger) backup.Progress { return &cli.StageLog{Log: log} },
-		Host:     wiring.Hostname(), User: wiring.Operator(), Version: env.Build.Version, Commit: env.Build.Commit, Log: log,
+		Host:     cluster.Hostname(), User: cluster.DescribeUser(), Version: env.Build.Version, Commit: env.Build.Commit, Log: log,
 	}
 	if f.from.Given() {
 		return serveByFlags(ctx, env, f, name, o)
 	}
 	if name != "" {
-		return cli.Usage("too many arguments: serve works for all clusters of a configuration; %s needs --store", name)
+		return message.Usage("too many arguments: serve works for all clusters of a configuration; %s needs --store", name)
 	}
 	if err := f.from.RefuseWithoutStore(); err != nil {
 		return err
@@ -166,20 +169,22 @@ func runServe(ctx context.Context, env *wiring.Env, f serveFlags, name string) e
 	o.Load = func() (*config.Config, error) { return loadServe(env, f) }
 	o.Open = func(ctx context.Context, cfg *config.Config, cl *config.Cluster,
 		stores map[string]storage.Store) (service.Cluster, error) {
-		return servedCluster(ctx, &wiring.Target{Env: env, Config: cfg, Cluster: cl, Stores: stores}, &moments)
+		c := env.Of(cfg, cl)
+		c.Stores = stores
+		return servedCluster(ctx, env.Bridge(c), &moments)
 	}
 	return service.Run(ctx, o)
 }
 
 // servedCluster returns the cluster for package serve.
 func servedCluster(ctx context.Context, t *wiring.Target, moments *momentLog) (service.Cluster, error) {
-	name := t.Cluster.Name
+	name := t.Settings.Name
 	repo, err := t.WithLog(t.Log().With("cluster", name)).Repository(ctx)
 	if err != nil {
 		return service.Cluster{}, err
 	}
 	return service.Cluster{
-		Config: t.Cluster, Check: t.CheckTarget(), Repository: repo, Spool: t.Spool(),
+		Config: t.Settings, Check: check.TargetOf(t.Cluster), Repository: repo, Spool: t.Spool(),
 		Defrag: func(ctx context.Context, log *slog.Logger, repo *repository.Repository) (defrag.Report, error) {
 			return restore.DefragScheduled(ctx, t, log, repo)
 		},
@@ -187,7 +192,7 @@ func servedCluster(ctx context.Context, t *wiring.Target, moments *momentLog) (s
 		ExpireOptions: func(repo *repository.Repository) backup.ExpireOptions { return backups.ExpireOptions(t, repo) },
 		Observed:      func(o diagnosis.Survey) { moments.observed(name, o, time.Now()) },
 		Take: func(ctx context.Context, log *slog.Logger, run string) (backup.Result, error) {
-			f := wiring.TakeFlags{Held: true, ID: run,
+			f := cluster.TakeFlags{Held: true, ID: run,
 				Moments: func(clusterID string) catalog.Moments { return moments.of(name, clusterID) }}
 			return t.WithLog(log).Take(ctx, repo.Logging(log), f, &cli.StageLog{Log: log})
 		},

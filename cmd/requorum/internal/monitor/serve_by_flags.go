@@ -13,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/history"
@@ -46,9 +47,9 @@ func serveByFlags(ctx context.Context, env *wiring.Env, f serveFlags, name strin
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	guard := func(ctx context.Context) error {
-		err := wiring.RefuseUnlessAdopted(ctx, t, repo, &owner)
-		if err == nil || errors.Is(err, wiring.ErrAdopted) {
-			_, refusal := wiring.ForWriting(ctx, t, repo)
+		err := t.RefuseUnlessAdopted(ctx, repo, &owner)
+		if err == nil || errors.Is(err, cluster.ErrAdopted) {
+			_, refusal := t.ForWriting(ctx, repo)
 			err = cmp.Or(refusal, err)
 		}
 		if errors.As(err, new(agents.Refusal)) {
@@ -105,14 +106,14 @@ func openStores(ctx context.Context, t *wiring.Target, name string, owner *backu
 		return nil, nil, err
 	}
 
-	if err := wiring.RequireWriterName(ctx, t, name); err != nil {
+	if err := t.RequireWriterName(ctx, name); err != nil {
 		return nil, nil, err
 	}
-	err = wiring.RefuseUnlessAdopted(ctx, t, repo, owner)
-	if err != nil && !errors.Is(err, wiring.ErrAdopted) && !isOutage(err) {
+	err = t.RefuseUnlessAdopted(ctx, repo, owner)
+	if err != nil && !errors.Is(err, cluster.ErrAdopted) && !isOutage(err) {
 		return nil, nil, err
 	}
-	writer, err = wiring.ForWriting(ctx, t, repo)
+	writer, err = t.ForWriting(ctx, repo)
 	return repo, writer, err
 }
 
@@ -159,7 +160,7 @@ func checkUsable(t *wiring.Target) error {
 
 // logPlan logs what the flags and their defaults mean.
 func logPlan(t *wiring.Target, from wiring.SourceFlags, writer *repository.Repository) {
-	cl := t.Cluster
+	cl := t.Settings
 	log := t.Log().With("cluster", cl.Name)
 	endpoints := strings.Join(setting.Texts(cl.Endpoints), ",")
 	stores, schedule := strings.Join(from.Stores, " "), strings.Join(from.Schedules, "; ")

@@ -170,7 +170,7 @@ func (c *recoveredConfig) refuseOtherEndpoints() error {
 			return nil
 		}
 	}
-	return cli.Usage("ETCDCTL_ENDPOINTS names no member of the cluster in the backup: unset it to repair that cluster, "+
+	return message.Usage("ETCDCTL_ENDPOINTS names no member of the cluster in the backup: unset it to repair that cluster, "+
 		"or give --endpoints %s to work on the other one", named)
 }
 
@@ -249,7 +249,7 @@ func (c *recoveredConfig) continueWith(ctx context.Context, source *wiring.Sourc
 	c.cluster = clusters[i].Name
 
 	if err := disk.RefusePlanted(c.file); err != nil {
-		return nil, cli.Usage("%v", err)
+		return nil, message.Usage("%v", err)
 	}
 	if err := c.refuseOtherEndpoints(); err != nil {
 		return nil, err
@@ -286,7 +286,7 @@ func (c *recoveredConfig) isOpen(ctx context.Context) bool {
 	if err != nil {
 		return false // the ordinary repair reports it
 	}
-	newest, isKnown := wiring.LatestBackup(ctx, t) // the repair reports a store that fails
+	newest, isKnown := t.LatestBackup(ctx) // the repair reports a store that fails
 	return isKnown && !newest.Time.After(c.note.BackupTime)
 }
 
@@ -307,9 +307,9 @@ func (c *recoveredConfig) load() (*wiring.Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.cluster = t.Cluster.Name
+	c.cluster = t.Settings.Name
 	if service := setup.ServiceFor(c.file); service != nil && !c.isPlan { // before root creates them
-		return t, service.CreateDirs(t.Config, t.Cluster)
+		return t, service.CreateDirs(t.Config, t.Settings)
 	}
 	return t, nil
 }

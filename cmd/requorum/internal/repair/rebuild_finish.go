@@ -12,7 +12,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/check"
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/history"
@@ -78,7 +78,7 @@ func (b *rebuildRun) noteRestoredCluster(result repair.Result) error {
 // written to the empty etcd of a successor, whose other address hides the loss from the ordinary repair.
 func (b *rebuildRun) refuseOtherCluster() error {
 	r := b.run
-	name := r.Cluster.Name
+	name := r.Settings.Name
 	restoreBackup := message.Run("restore", name).With(message.From("store"),
 		message.Flag{Name: "--replace-healthy", Value: name}, message.Switch("--other-cluster"))
 	keepPresent := "take a backup, confirm its line with " + r.Mention("lines accept", name) + ", and repeat this command"
@@ -111,10 +111,10 @@ func (b *rebuildRun) complete(ctx context.Context) (err error) {
 	if err := b.reload(); err != nil { // with the secrets that init has saved
 		return err
 	}
-	if wait > 0 && len(r.Cluster.Agents) > 0 {
+	if wait > 0 && len(r.Settings.Agents) > 0 {
 		r.Reporter.Say("Watching the clients renew their leases ...")
 	}
-	if r.checked, err = check.Run(ctx, r.CheckTarget(), wait); err != nil {
+	if r.checked, err = check.Run(ctx, check.TargetOf(r.Cluster), wait); err != nil {
 		return err
 	}
 	b.isComplete = true
@@ -149,7 +149,7 @@ func (b *rebuildRun) awaitInstaller(ctx context.Context) error {
 // findUninstalled returns the machines of an external control plane, and those of them that have no API server.
 func (b *rebuildRun) findUninstalled(ctx context.Context) (all, uninstalled []restore.Placed, err error) {
 	r := b.run
-	if all, err = r.Place(r.Cluster.ControlPlaneMachines()); err != nil {
+	if all, err = r.Place(r.Settings.ControlPlaneMachines()); err != nil {
 		return nil, nil, err
 	}
 	all = slices.DeleteFunc(all, func(m restore.Placed) bool { return slices.Contains(r.gone, m.Name) })
@@ -175,7 +175,7 @@ func (b *rebuildRun) readObjects(ctx context.Context, dir string) ([]*mvccpb.Key
 		return nil, err
 	}
 	defer client.Close()
-	return client.Get(ctx, b.run.Cluster.KubernetesPrefixes()[0]+dir+"/")
+	return client.Get(ctx, b.run.Settings.KubernetesPrefixes()[0]+dir+"/")
 }
 
 // findLossRun returns the restore of this call if its clients may lack data, and otherwise "".
@@ -196,7 +196,7 @@ func (b *rebuildRun) findLossRun(ctx context.Context) string {
 
 // listKeys adds who must learn of this machine's signing key.
 func (b *rebuildRun) listKeys(ctx context.Context) {
-	cl := b.run.Cluster
+	cl := b.run.Settings
 	if b.note.NewSigner == "" {
 		return
 	}
@@ -213,7 +213,7 @@ func (r *repairRun) remindOfChart() {
 	awaitsTrust := r.rebuild != nil && r.rebuild.note.ChartSigns && r.rebuild.note.NewSigner != ""
 	if awaitsTrust && !r.plan {
 		r.say("When etcd has its data, this prints how the Helm chart trusts this machine:\n  %s",
-			r.Spell(message.Run("repair", r.Cluster.Name).Command))
+			r.Spell(message.Run("repair", r.Settings.Name).Command))
 	}
 }
 
@@ -249,7 +249,7 @@ func (b *rebuildRun) conclude(report repaired) int {
 	}
 	if b.lossRun != "" {
 		r.say("  - When the data's owner knows that rows may be lost, end the warning:\n    %s",
-			r.Spell(message.Run("runs acknowledge", r.Cluster.Name, b.lossRun).Command))
+			r.Spell(message.Run("runs acknowledge", r.Settings.Name, b.lossRun).Command))
 	}
 	return code
 }
@@ -257,25 +257,25 @@ func (b *rebuildRun) conclude(report repaired) int {
 func (b *rebuildRun) showResult(report repaired) (code int) {
 	r := b.run
 	isCritical := func(p message.Finding) bool { return p.Severity == message.Critical }
-	isPartly := func(s repairStep) bool { return s.Code == cli.ExitPartly }
+	isPartly := func(s repairStep) bool { return s.Code == exitcode.Partly }
 	isMissing := func(v agents.Verdict) bool { return !v.OK }
-	areAllChecked := len(r.checked.Agents) > 0 && len(r.Cluster.Probes()) == 0 // only a restore runs the probes
+	areAllChecked := len(r.checked.Agents) > 0 && len(r.Settings.Probes()) == 0 // only a restore runs the probes
 	areClientsBack := areAllChecked && !slices.ContainsFunc(r.checked.Agents, isMissing)
 	lacksLeader := func(c diagnosis.CauseReport) bool { return c.Kind == diagnosis.ScopeWithoutLeader }
 	switch {
-	case b.restoreCode == cli.ExitAgents && areClientsBack:
-		r.say("%s is rebuilt, and its clients are back, but they may lack data.", r.Cluster.Name)
-		return cli.ExitAgents
-	case b.restoreCode == cli.ExitAgents, slices.ContainsFunc(report.Causes, lacksLeader) && !areClientsBack:
-		r.say("%s is rebuilt, but a client lacks data or is not back.", r.Cluster.Name)
-		return cli.ExitAgents
+	case b.restoreCode == exitcode.Agents && areClientsBack:
+		r.say("%s is rebuilt, and its clients are back, but they may lack data.", r.Settings.Name)
+		return exitcode.Agents
+	case b.restoreCode == exitcode.Agents, slices.ContainsFunc(report.Causes, lacksLeader) && !areClientsBack:
+		r.say("%s is rebuilt, but a client lacks data or is not back.", r.Settings.Name)
+		return exitcode.Agents
 	case slices.ContainsFunc(report.Problems, isCritical), slices.ContainsFunc(r.steps, isPartly):
-		r.say("%s serves, but is only partly repaired.", r.Cluster.Name)
-		return cli.ExitPartly
+		r.say("%s serves, but is only partly repaired.", r.Settings.Name)
+		return exitcode.Partly
 	case b.note.HasNewMachines:
-		r.say("%s is rebuilt, in %.0f s.", r.Cluster.Name, report.Seconds)
+		r.say("%s is rebuilt, in %.0f s.", r.Settings.Name, report.Seconds)
 	default:
-		r.say("%s is healthy, and this machine has its configuration.", r.Cluster.Name)
+		r.say("%s is healthy, and this machine has its configuration.", r.Settings.Name)
 	}
-	return cli.ExitOK
+	return exitcode.OK
 }

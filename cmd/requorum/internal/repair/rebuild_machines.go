@@ -10,8 +10,9 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/message"
@@ -47,7 +48,7 @@ const newMachines diagnosis.Kind = "new_machines"
 func (b *rebuildRun) prepare(ctx context.Context) (isDone bool, err error) {
 	r := b.run
 	b.cause = diagnosis.CauseReport{Kind: newMachines, What: "the configuration was recovered"}
-	if !r.Restorable() || r.Cluster.StatefulSet != nil {
+	if !r.Restorable() || r.Settings.StatefulSet != nil {
 		return false, b.beginOrdinary(ctx)
 	}
 
@@ -169,7 +170,7 @@ func (b *rebuildRun) findMachines(ctx context.Context) (facts repair.RebuildFact
 	if err := b.placeSuccessors(ctx, r.successors); err != nil {
 		return facts, err
 	}
-	r.Reporter.Say("Asking the machines of %s ...", r.Cluster.Name)
+	r.Reporter.Say("Asking the machines of %s ...", r.Settings.Name)
 	if facts, err = b.gather(ctx); err != nil || !facts.AreAllNew() || b.isKubernetes() {
 		return facts, err
 	}
@@ -187,8 +188,8 @@ func (b *rebuildRun) findMachines(ctx context.Context) (facts repair.RebuildFact
 	// The etcd on a new machine knows its name and its address.
 	var found []setup.Successor
 	for _, m := range facts.Machines {
-		i := slices.IndexFunc(r.Cluster.Members, func(c config.Member) bool { return c.Name == m.Member })
-		if s, differs := setup.FindSuccessor(r.Cluster.Members[i], m.Name, m.PeerURLs); differs {
+		i := slices.IndexFunc(r.Settings.Members, func(c config.Member) bool { return c.Name == m.Member })
+		if s, differs := setup.FindSuccessor(r.Settings.Members[i], m.Name, m.PeerURLs); differs {
 			found = append(found, s)
 		}
 	}
@@ -202,7 +203,7 @@ func (b *rebuildRun) findMachines(ctx context.Context) (facts repair.RebuildFact
 }
 
 func (b *rebuildRun) isKubernetes() bool {
-	cl := b.run.Cluster
+	cl := b.run.Settings
 	return len(cl.ControlPlane) > 0 ||
 		slices.ContainsFunc(cl.Members, func(m config.Member) bool { return m.ServiceProperties().HasControlPlane })
 }
@@ -241,9 +242,9 @@ func (b *rebuildRun) placeSuccessors(ctx context.Context, values []string) error
 		s, err := setup.ParseSuccessor(value)
 		switch {
 		case err != nil:
-			return cli.Usage("--successor %s: %v", value, err)
+			return message.Usage("--successor %s: %v", value, err)
 		case b.isKubernetes():
-			return cli.Usage("--successor %s: the certificates and Nodes of Kubernetes need the old names and addresses",
+			return message.Usage("--successor %s: the certificates and Nodes of Kubernetes need the old names and addresses",
 				value)
 		case !slices.Contains(b.note.Successors, value):
 			successors = append(successors, s)
@@ -257,13 +258,13 @@ func (b *rebuildRun) placeSuccessors(ctx context.Context, values []string) error
 // configuration has only the new address, and a restore there would create a second cluster.
 func (b *rebuildRun) refuseServingPredecessors(ctx context.Context, successors []setup.Successor) error {
 	var old []string
-	for _, m := range b.run.Cluster.Members {
+	for _, m := range b.run.Settings.Members {
 		if slices.ContainsFunc(successors, func(s setup.Successor) bool { return s.Moves(m) }) {
 			old = append(old, string(m.ClientURL))
 		}
 	}
 
-	serving := wiring.SiteOf(b.run.Target).FindServing(ctx, old)
+	serving := repair.SiteOf(b.run.Target.Cluster).FindServing(ctx, old)
 	if len(serving) == 0 {
 		return nil
 	}
@@ -280,12 +281,12 @@ func (b *rebuildRun) editMembers(ctx context.Context, successors []setup.Success
 		return err
 	}
 
-	here := setup.Machine{Name: wiring.Hostname(), HasAddress: func(address string) bool {
+	here := setup.Machine{Name: cluster.Hostname(), HasAddress: func(address string) bool {
 		return !network.IsLoopbackHost(address) && network.IsOwnAddress(address)
 	}}
-	text, err := setup.PlaceSuccessors(b.config.text, r.Cluster, successors, here)
+	text, err := setup.PlaceSuccessors(b.config.text, r.Settings, successors, here)
 	if err != nil {
-		return cli.Usage("--successor: %v", err)
+		return message.Usage("--successor: %v", err)
 	}
 	if slices.Equal(text, b.config.text) {
 		return nil
@@ -307,7 +308,7 @@ func (b *rebuildRun) editMembers(ctx context.Context, successors []setup.Success
 }
 
 func (b *rebuildRun) startCommands(configText []byte) []string {
-	return config.NewEdit(configText, b.run.Cluster.Name).StartCommands()
+	return config.NewEdit(configText, b.run.Settings.Name).StartCommands()
 }
 
 func (b *rebuildRun) gather(ctx context.Context) (repair.RebuildFacts, error) {
@@ -317,13 +318,13 @@ func (b *rebuildRun) gather(ctx context.Context) (repair.RebuildFacts, error) {
 		return repair.RebuildFacts{}, err
 	}
 
-	site := wiring.SiteOf(r.Target)
-	facts := repair.RebuildFacts{Machines: site.InspectMachines(ctx, members), HasFiles: len(r.Cluster.Files) > 0,
+	site := repair.SiteOf(r.Target.Cluster)
+	facts := repair.RebuildFacts{Machines: site.InspectMachines(ctx, members), HasFiles: len(r.Settings.Files) > 0,
 		LacksSecrets: b.requireSecrets() != nil, HasBegun: b.note.HasNewMachines}
 
 	isUnreached := func(m repair.Machine) bool { return m.Unreached != "" }
 	needsScopes := (facts.AreAllNew() || facts.HasBegun) && !slices.ContainsFunc(facts.Machines, isUnreached)
-	for _, a := range r.Cluster.Agents {
+	for _, a := range r.Settings.Agents {
 		if a.Patroni != nil && needsScopes {
 			facts.Scopes = append(facts.Scopes, site.InspectScope(ctx, a.Name(), setting.Texts(a.Patroni.REST)))
 		}
@@ -419,7 +420,7 @@ func (b *rebuildRun) showPlan(ctx context.Context, plan repair.RebuildPlan, fact
 	if slices.ContainsFunc(facts.Machines, func(m repair.Machine) bool { return m.HasUnit }) {
 		lines = append(lines, "enable etcd's unit")
 	}
-	if len(r.Cluster.ControlPlane) > 0 {
+	if len(r.Settings.ControlPlane) > 0 {
 		lines = append(lines, "stop for the installer of the control plane")
 	}
 	if setup.ServiceFor(b.config.file) != nil && !b.note.IsFromPod {
@@ -446,7 +447,7 @@ func (b *rebuildRun) describeRestore(ctx context.Context, plan repair.RebuildPla
 		return "restore etcd from " + message.SafeLine(r.namedSource().Describe())
 	}
 
-	newest, isKnown := wiring.LatestBackup(ctx, r.Target)
+	newest, isKnown := r.Target.LatestBackup(ctx)
 	if !isKnown {
 		return "restore etcd from its newest backup"
 	}
@@ -483,7 +484,7 @@ func (b *rebuildRun) take(ctx context.Context, step repair.RebuildStep, plan rep
 
 	switch step {
 	case repair.WriteFiles:
-		files := message.Run("restore-files", r.Cluster.Name).With(message.Each("--without", r.gone...)...)
+		files := message.Run("restore-files", r.Settings.Name).With(message.Each("--without", r.gone...)...)
 		if isStored := r.from == "" || strings.HasPrefix(r.from, "store"); isStored && r.at != "" {
 			files = files.With(message.At(r.at))
 		}
@@ -492,16 +493,16 @@ func (b *rebuildRun) take(ctx context.Context, step repair.RebuildStep, plan rep
 		return b.onMembers(ctx, restore.ActInstall, "kubeadm init has run")
 	}
 
-	remedy := diagnosis.Remedy{Action: diagnosis.Restore, Cluster: r.Cluster.Name, Gone: r.gone,
+	remedy := diagnosis.Remedy{Action: diagnosis.Restore, Cluster: r.Settings.Name, Gone: r.gone,
 		Source: r.namedSource(), Flags: slices.Concat(needed.Flags(), switches)}
 	if len(plan.SetAside) > 0 {
-		remedy.Flags = append(remedy.Flags, message.Flag{Name: "--replace-healthy", Value: r.Cluster.Name})
+		remedy.Flags = append(remedy.Flags, message.Flag{Name: "--replace-healthy", Value: r.Settings.Name})
 	}
 	r.IsRebuilding = true
 	err := r.runCommand(ctx, b.cause, remedy.Command())
 	r.IsRebuilding = false
 	b.restoreCode, b.hasRestored = cli.ExitCode(err, 0), true
-	if b.restoreCode != cli.ExitAgents {
+	if b.restoreCode != exitcode.Agents {
 		return err
 	}
 

@@ -7,8 +7,9 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/check"
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/repair"
 	"github.com/requorum/requorum/setup"
@@ -35,7 +36,7 @@ func (b *rebuildRun) askAboutService(ctx context.Context, fenced []string) (err 
 		}
 	}
 
-	secrets, obstacle := service.NameSecrets(ctx, r.Config, r.Cluster)
+	secrets, obstacle := service.NameSecrets(ctx, r.Config, r.Settings)
 	if obstacle != nil {
 		r.say("The service cannot be started here yet: %s", message.SafeLine(obstacle.Error()))
 		return nil
@@ -75,7 +76,7 @@ func (b *rebuildRun) protect(ctx context.Context) error {
 	if setup.ServiceFor(b.config.file) != nil {
 		// --yes neither shares secrets, nor states that another machine has lost the service.
 		isFree := facts.Place() == repair.ServiceNowhere || b.service.isGiven && facts.LastMachine == b.service.lastMachine
-		start = message.Run("init", r.Cluster.Name).Command
+		start = message.Run("init", r.Settings.Name).Command
 		isWanted = isFree && (b.service.isGiven || r.yes && !b.service.wasAsked)
 	}
 
@@ -86,7 +87,7 @@ func (b *rebuildRun) protect(ctx context.Context) error {
 		case err != nil:
 		case !setup.IsServiceActive(ctx):
 			b.todo = append(b.todo, "Start the service: "+r.Spell(start))
-		case r.steps[len(r.steps)-1].Code == cli.ExitPartly:
+		case r.steps[len(r.steps)-1].Code == exitcode.Partly:
 			b.todo = append(b.todo, "The service or its daily check is incomplete. Resolve the warning above, then: "+
 				r.Spell(start))
 		}
@@ -97,7 +98,7 @@ func (b *rebuildRun) protect(ctx context.Context) error {
 	if b.hasNewBackup() {
 		return nil
 	}
-	return r.runCommand(ctx, b.cause, message.Run("backup", r.Cluster.Name).Command)
+	return r.runCommand(ctx, b.cause, message.Run("backup", r.Settings.Name).Command)
 }
 
 // consentFlags returns the answer to the question about the service, as flags of init.
@@ -122,10 +123,10 @@ func (b *rebuildRun) hasNewBackup() bool {
 func (b *rebuildRun) findService(ctx context.Context, checked *check.Result, fenced []string) repair.ServiceFacts {
 	r := b.run
 	facts := repair.ServiceFacts{IsInPod: b.note.IsFromPod, Began: r.Began,
-		Replaced: slices.Concat([]string{wiring.Hostname()}, fenced)}
+		Replaced: slices.Concat([]string{cluster.Hostname()}, fenced)}
 
-	for _, seen := range r.CheckTarget().FindServices(ctx, checked) {
-		if seen.Machine != wiring.Hostname() && seen.Time.After(facts.LastSeen) {
+	for _, seen := range check.TargetOf(r.Cluster).FindServices(ctx, checked) {
+		if seen.Machine != cluster.Hostname() && seen.Time.After(facts.LastSeen) {
 			facts.LastMachine, facts.LastSeen = seen.Machine, seen.Time
 		}
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/check"
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/diagnosis"
@@ -127,12 +129,12 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 	if err != nil {
 		return err
 	}
-	if r.Cluster.IsOutOfReach() {
-		return r.Cluster.Distribution.Refusal(r.Cluster.Name)
+	if r.Settings.IsOutOfReach() {
+		return r.Settings.Distribution.Refusal(r.Settings.Name)
 	}
-	r.OutliveHangup(r.Spool().Dir, r.Cluster.Name)
+	r.OutliveHangup(r.Spool().Dir, r.Settings.Name)
 	if r.from != "" {
-		if err := r.ValidateRestore(wiring.RestoreFlags{From: r.from}); err != nil {
+		if err := r.ValidateRestore(cluster.RestoreRequest{From: r.from}); err != nil {
 			return err
 		}
 	}
@@ -144,14 +146,14 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 		}
 	}
 
-	ctx, end := wiring.WaitOnce(ctx)
+	ctx, end := cluster.WaitOnce(ctx)
 	defer end()
 	if r.rebuild == nil || !r.rebuild.hasRestored {
-		wiring.SayAsking(r.Target)
+		r.Target.SayAsking()
 	}
-	wiring.AskAhead(ctx, r.Target)
+	r.Target.AskAhead(ctx)
 	result, err := repair.Repair{
-		Gone: r.gone, Source: r.namedSource(), Plan: r.plan, LacksHosts: wiring.LacksHosts(r.Target),
+		Gone: r.gone, Source: r.namedSource(), Plan: r.plan, LacksHosts: r.Target.LacksHosts(),
 		Gather: r.gather, Show: r.showRemedy, Ask: r.askWhether, CheckGone: r.CheckGone, Apply: r.apply,
 		Wait: func(ctx context.Context) error { return timeout.Sleep(ctx, 2*time.Second) },
 	}.Run(ctx)
@@ -196,15 +198,15 @@ func (r *repairRun) findTarget(ctx context.Context, env *wiring.Env, recovered *
 }
 
 func errNoSuccessors() error {
-	return cli.Usage("--successor is for a configuration that is recovered from a backup; correct members in any other")
+	return message.Usage("--successor is for a configuration that is recovered from a backup; correct members in any other")
 }
 
 func errUnconfirmed() error {
-	return cli.NeedsYes("a repair must be confirmed: there is no terminal to ask on, so give --yes; --plan shows it")
+	return message.NeedsYes("a repair must be confirmed: there is no terminal to ask on, so give --yes; --plan shows it")
 }
 
 func (r *repairRun) gather(ctx context.Context, known repair.Known) (_ diagnosis.Diagnosis, err error) {
-	target := r.CheckTarget()
+	target := check.TargetOf(r.Cluster)
 	target.Settles = !r.plan
 	target.Preview = func(*check.Result) { r.Reporter.Say("Waiting for Patroni to elect a leader ...") }
 	target.Repair = func(f *diagnosis.Facts) {
@@ -227,7 +229,7 @@ func (r *repairRun) gather(ctx context.Context, known repair.Known) (_ diagnosis
 		r.initial = r.checked
 	}
 	if err == nil && r.HasDefaultEndpoint && r.checked.IsUnrelated {
-		err = r.refuseLocalEtcd(ctx, "the etcd on this machine shares no member and no address with "+r.Cluster.Name)
+		err = r.refuseLocalEtcd(ctx, "the etcd on this machine shares no member and no address with "+r.Settings.Name)
 	}
 	return r.checked.Diagnosis, err
 }
@@ -310,7 +312,7 @@ func (r *repairRun) endAlarm(ctx context.Context, c diagnosis.Cause) error {
 	client.Follow(ctx)
 	if err := client.DisarmCorrupt(ctx); err != nil {
 		return &message.Error{Err: fmt.Errorf("the CORRUPT alarm stays: %w", err), Offer: message.Of(
-			message.After(cli.RepairCause), message.Run("check", r.Cluster.Name).
+			message.After(cli.RepairCause), message.Run("check", r.Settings.Name).
 				After("compare the members with etcdctl endpoint hashkv; if they are equal, run etcdctl alarm disarm"))}
 	}
 	r.steps = append(r.steps, repairStep{Cause: c.Report()})
@@ -351,7 +353,7 @@ func (r *repairRun) runCommand(ctx context.Context, cause diagnosis.CauseReport,
 	r.Reporter.Aside(func() { err = r.program(ctx, args, std, r.Target) })
 	step := repairStep{Cause: cause, Command: r.Spell(command), Code: cli.ExitCode(err, 0)}
 	_ = json.NewDecoder(&output).Decode(&step.Result) // without JSON, there is none
-	if r.steps = append(r.steps, step); step.Code != cli.ExitOK && step.Code != cli.ExitPartly {
+	if r.steps = append(r.steps, step); step.Code != exitcode.OK && step.Code != exitcode.Partly {
 		return cli.CodeError{Code: step.Code}
 	}
 	return nil

@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/dbfile"
@@ -30,7 +30,7 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 	}
 	if file, err := config.Find(env.ConfigFile); err == nil {
 		if f.dataDir != "" {
-			return nil, cli.Usage("--data-dir is for a machine without a configuration, and %s exists", file)
+			return nil, message.Usage("--data-dir is for a machine without a configuration, and %s exists", file)
 		}
 		return nil, nil
 	}
@@ -63,7 +63,7 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 		return nil, err
 	}
 	if flags.Username != "" && flags.Password == "" {
-		return nil, cli.Usage("ETCDCTL_USER has no password: write NAME:PASSWORD, or set ETCDCTL_PASSWORD")
+		return nil, message.Usage("ETCDCTL_USER has no password: write NAME:PASSWORD, or set ETCDCTL_PASSWORD")
 	}
 	env.Reporter.Say("Searching for etcd on this machine ...")
 	found, err := env.InspectCluster(ctx, flags, search)
@@ -82,7 +82,7 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 	if isUsed, err := useEditedFile(env, flags, found); isUsed || err != nil {
 		return nil, err
 	}
-	if env.ConfigFile, err = found.WriteForRepair(flags, wiring.Hostname()); err != nil {
+	if env.ConfigFile, err = found.WriteForRepair(flags, cluster.Hostname()); err != nil {
 		return nil, offerDataDir(err, f)
 	}
 	env.PrintNote("wrote this to %s; backups of the repair stay beside it, unencrypted", env.ConfigFile)
@@ -99,9 +99,9 @@ func refuseDataDirBesideStore(env *wiring.Env, f repairFlags) error {
 		return err
 	}
 
-	restore := message.Run("restore", t.Cluster.Name).With(message.Flag{Name: "--data-dir", Value: f.dataDir})
+	restore := message.Run("restore", t.Settings.Name).With(message.Flag{Name: "--data-dir", Value: f.dataDir})
 	return &message.Error{
-		Err:   cli.Usage("with --store or REQUORUM_STORE, repair reads no data dir"),
+		Err:   message.Usage("with --store or REQUORUM_STORE, repair reads no data dir"),
 		Offer: message.Of(restore.Noting("writes the data dir from the backups")),
 	}
 }
@@ -121,7 +121,7 @@ func explainFailedSearch(err error, f repairFlags) error {
 		OnlyIf("etcd is only stopped, and its data is still in DIR")
 	elsewhere := message.After("log in on the machine of a member, as root").
 		OnlyIf("etcd is on another machine, or belongs to another user")
-	return &message.Error{Err: cli.Usage("no etcd was found on this machine, and there is no configuration"),
+	return &message.Error{Err: message.Usage("no etcd was found on this machine, and there is no configuration"),
 		Offer: message.Of(stopped, chooseRestore(f), elsewhere)}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/message"
@@ -19,9 +20,9 @@ func TestSearchWithoutEtcdOffersEachWayOut(t *testing.T) {
 	env.Flags = pflag.NewFlagSet("repair", pflag.ContinueOnError)
 	env.Flags.String("data-dir", "", "")
 
-	err := explainFailedSearch(cli.Usage("%w", setup.ErrNoServer), repairFlags{})
+	err := explainFailedSearch(message.Usage("%w", setup.ErrNoServer), repairFlags{})
 	offered, ok := errors.AsType[*message.Error](err)
-	if !ok || cli.ExitCode(err, 0) != cli.ExitUsage {
+	if !ok || cli.ExitCode(err, 0) != exitcode.Usage {
 		t.Fatalf("exit code %d: %v", cli.ExitCode(err, 0), err)
 	}
 

@@ -22,7 +22,7 @@ func (r *repairRun) findEmptied(ctx context.Context) string {
 	defer client.Close()
 
 	exists := func(prefix string) (bool, error) { return client.HasPrefix(ctx, prefix) }
-	for _, prefix := range r.Cluster.KubernetesPrefixes() {
+	for _, prefix := range r.Settings.KubernetesPrefixes() {
 		isEmptied, err := kube.LooksEmptied(prefix, exists)
 		if err != nil {
 			return unread + err.Error()

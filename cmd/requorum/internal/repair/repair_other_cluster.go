@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/setup"
@@ -18,7 +17,7 @@ import (
 // refuseBesideConfiguration returns an error if flags name no endpoints, and a configuration on this machine keeps the
 // repair from recovering that of the backups.
 func (r *repairRun) refuseBesideConfiguration(ctx context.Context) error {
-	lacksEndpoints := len(r.Cluster.Endpoints) == 0 // the configuration has a cluster of this name
+	lacksEndpoints := len(r.Settings.Endpoints) == 0 // the configuration has a cluster of this name
 	file, err := config.Find("")
 	namesEndpoints := !lacksEndpoints && !r.HasDefaultEndpoint
 	if err != nil || !r.IsByFlags() || namesEndpoints {
@@ -31,29 +30,29 @@ func (r *repairRun) refuseBesideConfiguration(ctx context.Context) error {
 	}
 
 	for _, cl := range cfg.Sorted() {
-		if slices.Contains(setup.FindPaths(cfg, cl, r.source.Stores), r.Cluster.Path) {
-			return cli.Usage("this machine has a configuration of %s: leave --store out, or add --endpoints", cl.Name)
+		if slices.Contains(setup.FindPaths(cfg, cl, r.source.Stores), r.Settings.Path) {
+			return message.Usage("this machine has a configuration of %s: leave --store out, or add --endpoints", cl.Name)
 		}
 	}
 
 	if !lacksEndpoints && !r.hasStoredConfig(ctx) {
 		return nil
 	}
-	return r.refuseLocalEtcd(ctx, "no cluster in "+file+" has these backups of "+r.Cluster.Name)
+	return r.refuseLocalEtcd(ctx, "no cluster in "+file+" has these backups of "+r.Settings.Name)
 }
 
 // refuseLocalEtcd returns the error with the ways to the cluster that the backups belong to.
 func (r *repairRun) refuseLocalEtcd(ctx context.Context, reason string) error {
 	var choices []message.Choice
 	if r.source.HasKey() && r.hasStoredConfig(ctx) {
-		own := message.Flag{Name: "--config", Value: "requorum-" + path.Base(r.Cluster.Name) + ".yaml"}
+		own := message.Flag{Name: "--config", Value: "requorum-" + path.Base(r.Settings.Name) + ".yaml"}
 		choices = append(choices, message.Repeat(own).Noting("recovers its configuration into that file"))
 	}
 
 	endpoints := message.Flag{Name: "--endpoints", Value: "URL"}
 	choices = append(choices, message.Repeat(endpoints).Noting("sees no disks"))
 	return &message.Error{Offer: message.Of(choices...),
-		Err: cli.Usage("%s, so it is unknown where that cluster runs", reason)}
+		Err: message.Usage("%s, so it is unknown where that cluster runs", reason)}
 }
 
 // hasStoredConfig reports whether the backups have a configuration, or need another key to show that.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/check"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/etcd"
@@ -148,7 +148,7 @@ func (r *repairRun) reportStarts(ctx context.Context) {
 
 // finish prints what is left and the result, and returns the exit code. failed is the error of a remedy, or nil.
 func (r *repairRun) finish(result repair.Result, failed error) error {
-	report := repaired{Cluster: r.Cluster.Name, Steps: append([]repairStep{}, r.steps...),
+	report := repaired{Cluster: r.Settings.Name, Steps: append([]repairStep{}, r.steps...),
 		Causes: []diagnosis.CauseReport{}, Problems: r.checked.Problems,
 		Unseen:  append([]string{}, r.checked.UnseenHosts()...),
 		Members: append([]repair.Seen{}, result.Seen...), Seconds: cli.Now().Sub(r.Began).Seconds()}
@@ -169,14 +169,14 @@ func (r *repairRun) finish(result repair.Result, failed error) error {
 	}
 	if r.rebuild != nil && r.rebuild.isComplete {
 		report.Todo = r.rebuild.todo
-		if code := r.rebuild.conclude(report); code != cli.ExitOK {
+		if code := r.rebuild.conclude(report); code != exitcode.OK {
 			failed = cli.CodeError{Code: code}
 		}
 	} else if failed == nil {
 		r.showLeft(report)
 		r.remindOfChart()
 		outcome, code := r.judge(result, report)
-		if r.say("%s %s.", message.ClusterName(r.Cluster.Name), outcome); code != cli.ExitOK {
+		if r.say("%s %s.", message.ClusterName(r.Settings.Name), outcome); code != exitcode.OK {
 			failed = cli.CodeError{Code: code}
 		}
 		if report.OK {
@@ -197,7 +197,7 @@ func (r *repairRun) showUnusedPoint(result repair.Result) {
 	hasRestored := hasRebuilt || slices.ContainsFunc(result.Applied, isRestore)
 	if r.at != "" && !hasRestored && result.Quorum == decide.QuorumYes {
 		r.say("--at is not used, because etcd needs no restore. To go back anyway: %s",
-			r.Spell(message.Run("restore", r.Cluster.Name).With(message.At(r.at)).Command))
+			r.Spell(message.Run("restore", r.Settings.Name).With(message.At(r.at)).Command))
 	}
 }
 
@@ -225,7 +225,7 @@ func (r *repairRun) offerNewDiagnosis(ctx context.Context) *message.Offer {
 	}
 
 	return message.Of(message.Paste(r.Repeat(nil)).
-		Noting(r.Cluster.Name + " has begun to serve meanwhile, so see whether it still needs a repair"))
+		Noting(r.Settings.Name + " has begun to serve meanwhile, so see whether it still needs a repair"))
 }
 
 // finishEarly ends a rebuild without a last check: after its plan, at a task for a person, or at a failed step.
@@ -235,14 +235,14 @@ func (r *repairRun) finishEarly(failed error) error {
 	}
 
 	if failed == nil {
-		r.say("%s was not changed.", r.Cluster.Name)
+		r.say("%s was not changed.", r.Settings.Name)
 	} else if !r.plan {
 		r.say("To continue the rebuild afterwards: %s", r.Repeat(nil))
 	}
 	if !r.JSON() {
 		return failed
 	}
-	return r.PrintResult(repaired{Cluster: r.Cluster.Name, Members: []repair.Seen{}, Steps: r.steps,
+	return r.PrintResult(repaired{Cluster: r.Settings.Name, Members: []repair.Seen{}, Steps: r.steps,
 		Causes: []diagnosis.CauseReport{r.rebuild.cause}, Problems: check.Problems{}, Unseen: []string{},
 		Uncompared: []string{}, Seconds: cli.Now().Sub(r.Began).Seconds()}, failed)
 }
@@ -251,7 +251,7 @@ func (r *repairRun) finishEarly(failed error) error {
 func (r *repairRun) spellCause(c diagnosis.CauseReport) diagnosis.CauseReport {
 	choices := c.Choices()
 	for i := range choices {
-		if wiring.LacksHosts(r.Target) {
+		if r.Target.LacksHosts() {
 			choices[i] = decide.WithoutHosts(choices[i])
 		}
 		choices[i].Command = r.WithCarried(choices[i].Command)
@@ -314,7 +314,7 @@ func (r *repairRun) showLeft(report repaired) {
 			"  requorum repair --store URL --identity-file requorum.key")
 	}
 	if r.discovered != nil {
-		r.say("To set up backups: %s", message.QuoteCommand("requorum", "init", r.Cluster.Name))
+		r.say("To set up backups: %s", message.QuoteCommand("requorum", "init", r.Settings.Name))
 	}
 }
 
@@ -335,7 +335,7 @@ func (r *repairRun) isReportedByRemedy(p message.Finding) bool {
 
 // describeProblem returns the text of a problem. It does not repeat what a partly done remedy has printed.
 func (r *repairRun) describeProblem(p message.Finding) string {
-	isPartly := slices.ContainsFunc(r.steps, func(s repairStep) bool { return s.Code == cli.ExitPartly })
+	isPartly := slices.ContainsFunc(r.steps, func(s repairStep) bool { return s.Code == exitcode.Partly })
 	if p.Name != check.ProblemUnproven || !isPartly {
 		return r.Shorten(progress.NoteOf(p))
 	}
@@ -344,7 +344,7 @@ func (r *repairRun) describeProblem(p message.Finding) string {
 	if mayBeOfEarlierRun {
 		return r.Shorten(progress.NoteOf(p))
 	}
-	return "the restore did not prove everything; see " + r.Mention("status", r.Cluster.Name)
+	return "the restore did not prove everything; see " + r.Mention("status", r.Settings.Name)
 }
 
 // showLastStep names the members that a reboot would stop. Enabling a unit is left to its owner, who may start it in
@@ -427,44 +427,44 @@ func (r *repairRun) adviseUncompared() string {
 		return "repeat this command when its backups can be read"
 	}
 
-	diff, backup := message.Run("diff", r.Cluster.Name, stores.Latest.ID), message.Run("backup", r.Cluster.Name)
+	diff, backup := message.Run("diff", r.Settings.Name, stores.Latest.ID), message.Run("backup", r.Settings.Name)
 	return fmt.Sprintf("if %s shows no loss, %s ends this doubt", r.Spell(diff.Command), r.Spell(backup.Command))
 }
 
 // judge returns the end of the last line, and the exit code.
 func (r *repairRun) judge(result repair.Result, report repaired) (outcome string, code int) {
 	isPartly := slices.ContainsFunc(r.steps, func(s repairStep) bool {
-		return s.Code == cli.ExitPartly && s.Cause.Kind != diagnosis.NoSpace // defrag leaves a lost member out
+		return s.Code == exitcode.Partly && s.Cause.Kind != diagnosis.NoSpace // defrag leaves a lost member out
 	})
 	missing := strings.Join(findMissing(result.Diagnosis, r.checked.Facts), " and ")
 	leaderless := message.SafeLine(strings.Join(findLeaderless(result.Diagnosis), " and "))
 	switch {
 	case report.mayBeEmptied:
-		return "serves, but it may have lost its data", cli.ExitPartly
+		return "serves, but it may have lost its data", exitcode.Partly
 	case r.isUncompared(report):
-		return "serves, but without its backups it is unknown whether it has all its data", cli.ExitOK
+		return "serves, but without its backups it is unknown whether it has all its data", exitcode.OK
 	case report.OK && len(r.steps) == 0:
-		return "needs no repair: it is healthy", cli.ExitOK
+		return "needs no repair: it is healthy", exitcode.OK
 	case report.OK && !isPartly:
-		return fmt.Sprintf("is repaired, in %.0f s", max(1, report.Seconds-cli.AnswerTime(r.App).Seconds())), cli.ExitOK
+		return fmt.Sprintf("is repaired, in %.0f s", max(1, report.Seconds-cli.AnswerTime(r.App).Seconds())), exitcode.OK
 	case result.Verdict() == diagnosis.NotCompared && len(r.checked.Critical()) == 0:
-		return "serves, but it is unknown whether it has all its data: " + r.adviseUncompared(), cli.ExitPartly
+		return "serves, but it is unknown whether it has all its data: " + r.adviseUncompared(), exitcode.Partly
 	case r.plan && len(result.Applied) > 0:
-		return "was not changed", cli.ExitOK
+		return "was not changed", exitcode.OK
 	case result.Unanswered && missing != "":
-		return "serves without " + missing + ": only you know which of these commands is right", cli.ExitRefused
+		return "serves without " + missing + ": only you know which of these commands is right", exitcode.Refused
 	case result.Unanswered:
-		return "is not repaired: only you know which of these commands is right", cli.ExitRefused
+		return "is not repaired: only you know which of these commands is right", exitcode.Refused
 	case leaderless != "":
-		return "serves, but there is no leader in " + leaderless, cli.ExitAgents
+		return "serves, but there is no leader in " + leaderless, exitcode.Agents
 	case slices.ContainsFunc(r.steps, r.hasHelped) && missing != "":
-		return "serves without " + missing + ", so it is only partly repaired", cli.ExitPartly
+		return "serves without " + missing + ", so it is only partly repaired", exitcode.Partly
 	case slices.ContainsFunc(r.steps, r.hasHelped) && result.Quorum == decide.QuorumYes:
-		return "serves, but is only partly repaired", cli.ExitPartly
+		return "serves, but is only partly repaired", exitcode.Partly
 	case missing != "":
-		return "serves without " + missing + ", which only you can bring back", cli.ExitError
+		return "serves without " + missing + ", which only you can bring back", exitcode.Error
 	case len(r.steps) > 0:
-		return "is not repaired", cli.ExitError
+		return "is not repaired", exitcode.Error
 	}
-	return "is not repaired, and nothing was changed", cli.ExitError
+	return "is not repaired, and nothing was changed", exitcode.Error
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/check"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/diagnosis"
@@ -24,7 +25,7 @@ func TestLastLineWithOneMachineOff(t *testing.T) {
 				{Name: "m1", Answer: diagnosis.Serves}, {Name: "m2", Answer: diagnosis.Serves}, {Name: "m3"}}}
 		r := repairRun{checked: &check.Result{Facts: facts}}
 		got, code := r.judge(repair.Result{Diagnosis: diagnosis.Find(facts)}, repaired{})
-		if got != want || code != cli.ExitError {
+		if got != want || code != exitcode.Error {
 			t.Errorf("got %q with exit code %d, want %q", got, code, want)
 		}
 	}
@@ -36,7 +37,7 @@ func TestLastLineNamesMissingMembersAfterARemedy(t *testing.T) {
 	r := repairRun{checked: &check.Result{Facts: facts},
 		steps: []repairStep{{Cause: diagnosis.CauseReport{Kind: diagnosis.QuorumLost}}}}
 	got, code := r.judge(repair.Result{Diagnosis: diagnosis.Find(facts)}, repaired{})
-	if got != "serves without m3, so it is only partly repaired" || code != cli.ExitPartly {
+	if got != "serves without m3, so it is only partly repaired" || code != exitcode.Partly {
 		t.Errorf("got %q with exit code %d", got, code)
 	}
 }

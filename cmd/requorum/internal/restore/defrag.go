@@ -12,14 +12,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/repair/defrag"
 	"github.com/requorum/requorum/restore"
-	"github.com/requorum/requorum/setup"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -45,7 +46,7 @@ interruption, repeat the command.`,
 			if err != nil {
 				return err
 			}
-			wiring.DetectCapture(cmd.Context(), t)
+			t.DetectCapture(cmd.Context())
 			report, err := runDefrag(cmd.Context(), t, f)
 			return showDefrag(t.App, report, err)
 		},
@@ -70,7 +71,7 @@ func runDefrag(ctx context.Context, t *wiring.Target, f defragFlags) (defrag.Rep
 		return defrag.Report{}, err
 	}
 	defer client.Close()
-	o := defragOptions(t, client, repo, wiring.BarsOnly{Reporter: t.Reporter})
+	o := defragOptions(t, client, repo, cluster.BarsOnly{Reporter: t.Reporter})
 	o.Compact, o.AcceptRisk = f.compact, f.acceptRisk
 	if f.compact {
 		o.UsedStores, err = findUsedStores(ctx, t, repo)
@@ -85,7 +86,7 @@ func runDefrag(ctx context.Context, t *wiring.Target, f defragFlags) (defrag.Rep
 
 // findUsedStores returns the stores that have backups of the cluster. It fails if no store answers.
 func findUsedStores(ctx context.Context, t *wiring.Target, repo *repository.Repository) ([]string, error) {
-	if setup.IsWrittenForRepair(t.Config.File) { // repair has created the store itself
+	if config.IsWrittenForRepair(t.Config.File) { // repair has created the store itself
 		return repo.Stores(), nil
 	}
 
@@ -110,7 +111,7 @@ func confirmDefrag(ctx context.Context, t *wiring.Target, plan defrag.Report, f 
 	}
 	fmt.Fprint(t.Prose(t.Err), plan.DescribePlan())
 	if !cli.IsTerminal(t.In) {
-		return false, cli.Usage("there is no terminal to ask on: give --yes to accept the pause")
+		return false, message.Usage("there is no terminal to ask on: give --yes to accept the pause")
 	}
 	if confirmed, err := t.AskName(ctx); err != nil || !confirmed {
 		return false, errors.Join(err, errors.New("not confirmed: nothing was changed"))
@@ -148,10 +149,10 @@ func DefragScheduled(ctx context.Context, t *wiring.Target, log *slog.Logger,
 func defragOptions(t *wiring.Target, client *etcd.Client, repo *repository.Repository,
 	progress backup.Progress) defrag.Options {
 	return defrag.Options{
-		Cluster: t.Cluster.Name, Client: client, Quota: int64(t.Cluster.Thresholds.Quota), Log: t.Log(),
+		Cluster: t.Settings.Name, Client: client, Quota: int64(t.Settings.Thresholds.Quota), Log: t.Log(),
 		FreeBytes: func(ctx context.Context, name string) (int64, error) { return freeBytes(ctx, t, name) },
 		Backup: func(ctx context.Context) (catalog.Manifest, []string, error) {
-			result, err := t.Take(ctx, repo, wiring.TakeFlags{Prove: true, Held: true}, progress)
+			result, err := t.Take(ctx, repo, cluster.TakeFlags{Prove: true, Held: true}, progress)
 			if errors.Is(err, backup.ErrPartial) { // one store is enough
 				t.Log().Warn(err.Error())
 				err = nil
@@ -164,22 +165,22 @@ func defragOptions(t *wiring.Target, client *etcd.Client, repo *repository.Repos
 				return defrag.Limit{}, err
 			}
 			defer finder.Close()
-			return defrag.FindLimit(ctx, finder, repo, m, time.Duration(t.Cluster.Capture))
+			return defrag.FindLimit(ctx, finder, repo, m, time.Duration(t.Settings.Capture))
 		},
 	}
 }
 
 // freeBytes asks the host of a member for the free space beside its data dir.
 func freeBytes(ctx context.Context, t *wiring.Target, name string) (int64, error) {
-	i := slices.IndexFunc(t.Cluster.Members, func(m config.Member) bool { return m.Name == name })
-	if i < 0 || t.Cluster.Members[i].ServiceProperties().SharesOnlyVolume {
+	i := slices.IndexFunc(t.Settings.Members, func(m config.Member) bool { return m.Name == name })
+	if i < 0 || t.Settings.Members[i].ServiceProperties().SharesOnlyVolume {
 		return 0, errors.New("the configuration names no host for it")
 	}
-	host, err := t.Host(t.Cluster.Members[i], nil)
+	host, err := t.Host(t.Settings.Members[i], nil)
 	if err != nil {
 		return 0, err
 	}
-	state, err := host.Inspect(ctx, restore.InspectRequest{Member: t.Cluster.Members[i].Restored(), Deep: true})
+	state, err := host.Inspect(ctx, restore.InspectRequest{Member: t.Settings.Members[i].Restored(), Deep: true})
 	if err == nil && (!state.Exists || state.Device == "") {
 		err = fmt.Errorf("its data dir %s cannot be read", state.DataDir)
 	}

@@ -5,8 +5,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/message"
 )
 
 func NewReplaceMemberCommand(env *wiring.Env) *cobra.Command {
@@ -47,17 +49,17 @@ func runReplaceMember(ctx context.Context, env *wiring.Env, name, member string,
 		return err
 	}
 	if f.ReplaceHealthy != "" && f.ReplaceHealthy != member {
-		return cli.Usage("--replace-healthy %s: the member to replace is %s", f.ReplaceHealthy, member)
+		return message.Usage("--replace-healthy %s: the member to replace is %s", f.ReplaceHealthy, member)
 	}
 	healthy := f.ReplaceHealthy
 	f.ReplaceHealthy = "" // of a restore it is the cluster's name
-	t.OutliveHangup(t.Spool().Dir, t.Cluster.Name)
-	ctx, end := wiring.WaitOnce(ctx)
+	t.OutliveHangup(t.Spool().Dir, t.Settings.Name)
+	ctx, end := cluster.WaitOnce(ctx)
 	defer end()
-	wiring.SayAsking(t)
-	wiring.AskAhead(ctx, t)
+	t.SayAsking()
+	t.AskAhead(ctx)
 	t.Narrate()
-	r, err := t.Restorer(ctx, f)
+	r, err := t.Restorer(ctx, t.Request(f))
 	if err != nil {
 		return err
 	}

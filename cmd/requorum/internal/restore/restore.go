@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
@@ -70,7 +72,7 @@ accepts the risk. After an interruption, repeat the same command.`,
 				return err
 			}
 			if strings.HasPrefix(f.From, "file:") && env.LacksStore(&local.source) {
-				return wiring.RefuseWithoutDataDir(message.Repeat())
+				return cluster.RefuseWithoutDataDir(message.Repeat())
 			}
 			f.Source = local.source
 			return runRestore(cmd.Context(), env, strings.Join(args, ""), f)
@@ -108,11 +110,11 @@ func readArgument(env *wiring.Env, name, arg string) error {
 		putBack := message.Run("restore-keys", append(strings.Fields(name), arg)...).With(cli.FlagsOf("--at",
 			env.Flags.Lookup("at"))...)
 		putBack.Command = cli.WithOverrides(env.App, putBack.Command)
-		return &message.Error{Err: cli.Usage("%s is a key, and restore replaces the whole cluster", arg),
+		return &message.Error{Err: message.Usage("%s is a key, and restore replaces the whole cluster", arg),
 			Offer: message.Of(putBack.Noting("puts this key back"))}
 	}
 	if env.Flags.Changed("at") {
-		return cli.Usage("either %s or --at: both choose the state to restore", arg)
+		return message.Usage("either %s or --at: both choose the state to restore", arg)
 	}
 	return cli.MoveToFlag(env.App, arg, "at", arg)
 }
@@ -127,7 +129,7 @@ func readPoint(f *wiring.RestoreFlags) error {
 	}
 
 	if f.At != "" {
-		return cli.Usage("--before finds the revision itself: without --at")
+		return message.Usage("--before finds the revision itself: without --at")
 	}
 	f.At = restore.BeforeKey + f.Before
 	return nil
@@ -146,28 +148,29 @@ func prepareRestore(ctx context.Context, env *wiring.Env, name string,
 		return nil, nil, err
 	}
 	if t.IsByFlags() {
-		return nil, nil, wiring.RefuseWithoutHosts(t)
+		wiring.SuggestMissingKey(ctx, t)
+		return nil, nil, t.RefuseWithoutHosts()
 	}
 	t.OutliveHangup(t.Spool().Dir, name)
-	if t, err = t.Elsewhere(ctx, &f); err != nil {
+	if t.Cluster, err = t.Elsewhere(ctx, &f.RestoreRequest); err != nil {
 		return nil, nil, err
 	}
 	if err := t.Spool().Ready(0); err != nil {
 		return nil, nil, err
 	}
-	wiring.SayAsking(t)
-	wiring.AskAhead(ctx, t)
-	if err := t.ApplyGone(ctx, &f); err != nil {
+	t.SayAsking()
+	t.AskAhead(ctx)
+	if err := t.ApplyGone(ctx, &f.RestoreRequest); err != nil {
 		return nil, nil, err
 	}
 	t.Narrate()
 	t.Summary.Gone = f.Gone
-	r, err := t.Restorer(ctx, f)
+	r, err := t.Restorer(ctx, t.Request(f))
 	return t, r, err
 }
 
 func runRestore(ctx context.Context, env *wiring.Env, name string, f wiring.RestoreFlags) error {
-	ctx, end := wiring.WaitOnce(ctx)
+	ctx, end := cluster.WaitOnce(ctx)
 	defer end()
 	t, r, err := prepareRestore(ctx, env, name, f)
 	if err != nil {
@@ -182,7 +185,7 @@ func runRestore(ctx context.Context, env *wiring.Env, name string, f wiring.Rest
 	report, err := r.Run(t.WaitWhileBusy(ctx))
 	if report.OK && f.Members != "" {
 		t.PrintNote("%s is not configured yet: add it to the configuration, with the members of %s and stores: [%s], "+
-			"so that it is backed up from now on", f.As, f.Members, strings.Join(t.Cluster.Stores, ", "))
+			"so that it is backed up from now on", f.As, f.Members, strings.Join(t.Settings.Stores, ", "))
 	}
 	return showRestore(t, report, err)
 }
@@ -211,16 +214,16 @@ func showRestore(t *wiring.Target, report restore.Report, err error) error {
 	if report.Run == "" {
 		return err
 	}
-	if report.Backup != "" && t.Cluster.CannotSign() {
-		defer t.PrintNote("This machine cannot sign backups yet: %s", archive.AddSigner(t.Cluster.Name))
+	if report.Backup != "" && t.Settings.CannotSign() {
+		defer t.PrintNote("This machine cannot sign backups yet: %s", archive.AddSigner(t.Settings.Name))
 	}
 	if t.JSON() {
 		return t.PrintResult(report, err)
 	}
-	showDetail(t, t.Cluster.Name, report)
+	showDetail(t, t.Settings.Name, report)
 	if errors.Is(err, restore.ErrPartly) && repairTellsResult(t, report) {
 		t.Summary.Findings(report)
-		return cli.CodeError{Code: cli.ExitPartly}
+		return cli.CodeError{Code: exitcode.Partly}
 	}
 	_, isUnfinished := errors.AsType[*restore.Stopped](err)
 	switch isStep := t.IsRebuilding && !isUnfinished; {
@@ -229,13 +232,13 @@ func showRestore(t *wiring.Target, report restore.Report, err error) error {
 		return nil
 	case isStep && errors.Is(err, restore.ErrAgents):
 		t.Summary.Findings(report)
-		return cli.CodeError{Code: cli.ExitAgents}
+		return cli.CodeError{Code: exitcode.Agents}
 	}
 	if t.IsRemedy && err == nil {
-		t.Summary.ReportStep(report, t.Cluster.Name)
+		t.Summary.ReportStep(report, t.Settings.Name)
 		return nil
 	}
-	t.Summary.Report(report, t.Cluster.Name)
+	t.Summary.Report(report, t.Settings.Name)
 	return err
 }
 
@@ -244,5 +247,5 @@ func showRestore(t *wiring.Target, report restore.Report, err error) error {
 func repairTellsResult(t *wiring.Target, report restore.Report) bool {
 	hasControlPlane := func(m config.Member) bool { return m.ServiceProperties().HasControlPlane }
 	return t.IsRemedy && len(report.Gone) > 0 && slices.Equal(report.PartlyKinds, []string{"left_out"}) &&
-		!slices.ContainsFunc(t.Cluster.Members, hasControlPlane)
+		!slices.ContainsFunc(t.Settings.Members, hasControlPlane)
 }

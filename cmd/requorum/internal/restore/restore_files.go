@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
@@ -20,8 +21,8 @@ import (
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setting"
-	"github.com/requorum/requorum/repair"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/files"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -63,7 +64,7 @@ func runRestoreFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlag
 	fmt.Fprint(t.Err, plan.Text())
 	if !f.Plan && !f.Yes && len(plan.Files) > 0 {
 		if !cli.IsTerminal(t.In) {
-			return cli.NeedsYes("these files must be confirmed: there is no terminal to ask on, so give --yes")
+			return message.NeedsYes("these files must be confirmed: there is no terminal to ask on, so give --yes")
 		}
 		if yes, err := t.AskName(ctx); !yes {
 			return cmp.Or(err, restore.ErrDeclined)
@@ -94,10 +95,10 @@ func runRestoreFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlag
 	return err
 }
 
-func planFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlags) (*repair.FilesPlan, error) {
-	if len(t.Cluster.Files) == 0 {
-		return nil, cli.Usage("cluster %s has no files in the configuration, and only those are written; "+
-			"%s lists the files of a backup", t.Cluster.Name, t.Mention("show"))
+func planFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlags) (*files.Plan, error) {
+	if len(t.Settings.Files) == 0 {
+		return nil, message.Usage("cluster %s has no files in the configuration, and only those are written; "+
+			"%s lists the files of a backup", t.Settings.Name, t.Mention("show"))
 	}
 	members, err := placeFileMachines(t, f)
 	if err != nil {
@@ -127,19 +128,19 @@ func planFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlags) (*r
 		t.PrintNote("the files that backup %s could not read are taken from backup %s", snap.ID, earlier.ID)
 	}
 	var etcdCA string
-	if t.Cluster.TLS != nil {
-		etcdCA = string(t.Cluster.TLS.CA)
+	if t.Settings.TLS != nil {
+		etcdCA = string(t.Settings.TLS.CA)
 	}
-	again := []string{"restore-files", t.Cluster.Name}
+	again := []string{"restore-files", t.Settings.Name}
 	if f.At != "" { // the id of the backup would lead to a restore without its captured changes
 		again = append(again, "--at", f.At)
 	}
-	return repair.FilesRequest{Members: members, Paths: setting.Texts(t.Cluster.Files), Backup: snap.ID, Stored: stored,
-		OtherCA: f.ControlPlane.OtherCA, EtcdCA: etcdCA, AreControlPlane: len(t.Cluster.ControlPlane) > 0,
-		Restore: spellRestore(t, f, "--replace-healthy", t.Cluster.Name),
+	return files.Request{Members: members, Paths: setting.Texts(t.Settings.Files), Backup: snap.ID, Stored: stored,
+		OtherCA: f.ControlPlane.OtherCA, EtcdCA: etcdCA, AreControlPlane: len(t.Settings.ControlPlane) > 0,
+		Restore: spellRestore(t, f, "--replace-healthy", t.Settings.Name),
 		Command: t.Command() + " " + message.QuoteCommand(again...),
 		Kubeadm: sync.OnceValues(func() (*kube.KubeadmConfig, error) {
-			return repair.ReadKubeadm(ctx, finder, point, stored)
+			return files.ReadKubeadm(ctx, finder, point, stored)
 		})}.Plan(ctx)
 }
 
@@ -158,17 +159,17 @@ func mindRestore(ctx context.Context, t *wiring.Target, backups kube.Backups, fi
 	if len(old) > 0 {
 		// The id of the backup would lead to a restore without its captured changes.
 		t.PrintNote("warning: before the last restore, the files had OTHER contents. Unless you have changed them on "+
-			"purpose, write those: %s", t.Mention("restore-files", t.Cluster.Name, "--at", before.Line))
+			"purpose, write those: %s", t.Mention("restore-files", t.Settings.Name, "--at", before.Line))
 	}
 	return latest
 }
 
 // placeFileMachines returns the machines that get the files.
 func placeFileMachines(t *wiring.Target, f wiring.RestoreFlags) ([]restore.Placed, error) {
-	if t.Cluster.Distribution != "" { // it has no members, and needs its files on the server that restores
-		return t.Place([]config.Member{{Name: wiring.Hostname(), Host: restore.HostLocal}})
+	if t.Settings.Distribution != "" { // it has no members, and needs its files on the server that restores
+		return t.Place([]config.Member{{Name: cluster.Hostname(), Host: restore.HostLocal}})
 	}
-	machines, err := t.Place(t.Cluster.FileMachines())
+	machines, err := t.Place(t.Settings.FileMachines())
 	if err != nil {
 		return nil, err
 	}
@@ -176,19 +177,19 @@ func placeFileMachines(t *wiring.Target, f wiring.RestoreFlags) ([]restore.Place
 		return slices.ContainsFunc(machines, func(m restore.Placed) bool { return m.Name == name })
 	}
 	members := slices.DeleteFunc(slices.Clone(f.Without), isMachine)
-	if err := t.ValidateRestore(wiring.RestoreFlags{Without: members}); err != nil {
+	if err := t.ValidateRestore(cluster.RestoreRequest{Without: members}); err != nil {
 		return nil, err
 	}
 	machines = slices.DeleteFunc(machines, func(m restore.Placed) bool { return slices.Contains(f.Without, m.Name) })
 	if len(machines) == 0 {
-		return nil, cli.Usage("every machine is left out with --without")
+		return nil, message.Usage("every machine is left out with --without")
 	}
 	return machines, nil
 }
 
 // spellRestore returns the restore that belongs to the files, with further words.
 func spellRestore(t *wiring.Target, f wiring.RestoreFlags, more ...string) string {
-	words := []string{"restore", t.Cluster.Name}
+	words := []string{"restore", t.Settings.Name}
 	if f.At != "" {
 		words = append(words, "--at", f.At)
 	}
@@ -196,7 +197,7 @@ func spellRestore(t *wiring.Target, f wiring.RestoreFlags, more ...string) strin
 		words = append(words, archive.UnsignedFlag)
 	}
 	for _, name := range f.Without {
-		if slices.ContainsFunc(t.Cluster.Members, func(m config.Member) bool { return m.Name == name }) {
+		if slices.ContainsFunc(t.Settings.Members, func(m config.Member) bool { return m.Name == name }) {
 			words = append(words, "--without", name)
 		}
 	}
@@ -204,7 +205,7 @@ func spellRestore(t *wiring.Target, f wiring.RestoreFlags, more ...string) strin
 }
 
 // printNextSteps prints how new machines become a control plane.
-func printNextSteps(t *wiring.Target, plan *repair.FilesPlan, f wiring.RestoreFlags) {
+func printNextSteps(t *wiring.Target, plan *files.Plan, f wiring.RestoreFlags) {
 	const harm = "workers would trust its empty cluster, and end all their pods"
 	switch {
 	case plan.StartOver != "":
@@ -217,7 +218,7 @@ func printNextSteps(t *wiring.Target, plan *repair.FilesPlan, f wiring.RestoreFl
 	case len(plan.Uninstalled) > 0:
 		t.PrintNote("warning: install no control plane before etcd has its data: " + harm)
 		t.PrintNote("Next, if etcd is new and empty:\n  %s\nthen install the control plane on %s with its installer",
-			spellRestore(t, f, "--replace-healthy", t.Cluster.Name), strings.Join(plan.Uninstalled, ", "))
+			spellRestore(t, f, "--replace-healthy", t.Settings.Name), strings.Join(plan.Uninstalled, ", "))
 		if len(plan.Uninstalled) > 1 {
 			t.PrintNote("Begin with one machine: kubeadm join refuses the others until kubectl shows them as NotReady.")
 		}

@@ -13,9 +13,11 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/datadir"
 )
@@ -67,7 +69,7 @@ func (f *hostlessFlags) validate(cmd *cobra.Command) error {
 		if !applies || i < 0 {
 			return nil
 		}
-		return cli.Usage("--%s %s", names[i], why)
+		return message.Usage("--%s %s", names[i], why)
 	}
 
 	return cmp.Or(
@@ -99,7 +101,7 @@ func (c hostlessCall) run(ctx context.Context) (err error) {
 	}
 
 	if mistake, ok := errors.AsType[datadir.FlagError](err); ok {
-		return cli.Usage("%v", mistake)
+		return message.Usage("%v", mistake)
 	}
 	return err
 }
@@ -108,7 +110,7 @@ func (c hostlessCall) run(ctx context.Context) (err error) {
 var errOnlyShown = errors.New("the plan is only shown")
 
 func (c hostlessCall) begin(ctx context.Context) error {
-	ctx, end := wiring.WaitOnce(ctx)
+	ctx, end := cluster.WaitOnce(ctx)
 	defer end()
 	t, o, err := c.openSource(ctx)
 	if err != nil {
@@ -146,7 +148,7 @@ func (c *hostlessCall) openSource(ctx context.Context) (t *wiring.Target, o data
 	c.env.Named = c.cluster // no command knows the copy of --as
 	switch kind, _, _ := strings.Cut(c.flags.From, ":"); kind {
 	case "survivor":
-		return nil, o, cli.Usage("--from %s needs a way to its host: give its database as "+
+		return nil, o, message.Usage("--from %s needs a way to its host: give its database as "+
 			"--from file:DATA_DIR/member/snap/db", c.flags.From)
 	case "file":
 		t, err = wiring.TargetOrStoreless(c.env, &c.source, c.cluster)
@@ -156,16 +158,16 @@ func (c *hostlessCall) openSource(ctx context.Context) (t *wiring.Target, o data
 	if err != nil {
 		return nil, o, err
 	}
-	if d := t.Cluster.Distribution; d != "" && c.flags.As == "" {
-		return nil, o, d.Refusal(t.Cluster.Name)
+	if d := t.Settings.Distribution; d != "" && c.flags.As == "" {
+		return nil, o, d.Refusal(t.Settings.Name)
 	}
 	if err := t.Spool().Ready(0); err != nil {
 		return nil, o, err
 	}
 
-	wiring.UseConfiguredQueue(ctx, t)
+	t.UseConfiguredQueue(ctx)
 	t.Narrate()
-	o, err = wiring.HostlessOptions(ctx, t, c.flags)
+	o, err = t.HostlessOptions(ctx, t.Request(c.flags))
 	return t, o, err
 }
 
@@ -250,7 +252,7 @@ func (c hostlessCall) finish(ctx context.Context) error {
 	}
 	t.OutliveHangup(t.Spool().Dir, plan.Cluster)
 	t.Narrate()
-	o, err := wiring.HostlessOptions(ctx, t, c.flags)
+	o, err := t.HostlessOptions(ctx, t.Request(c.flags))
 	if err != nil {
 		return err
 	}
@@ -261,8 +263,8 @@ func (c hostlessCall) finish(ctx context.Context) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, storeWait)
 	defer cancel()
-	recording := wiring.FindRecording(limited, t, plan)
-	recording.Apply(t, &o, endpoints)
+	recording := t.FindRecording(limited, plan)
+	recording.Apply(t.Cluster, &o, endpoints)
 
 	report, err := datadir.Finish(ctx, o, file.Decision)
 	report.Unrecorded = cmp.Or(recording.Obstacle, report.Unrecorded)

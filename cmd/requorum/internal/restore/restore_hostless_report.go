@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/message"
@@ -97,14 +98,14 @@ func (c hostlessCall) lastCommand(t *wiring.Target, decision string) message.Com
 		decision = absolute
 	}
 
-	command := message.Run("restore", t.Cluster.Name).Command.With(message.Flag{Name: "--finish", Value: decision})
+	command := message.Run("restore", t.Settings.Name).Command.With(message.Flag{Name: "--finish", Value: decision})
 	if deadline := t.Flags.Lookup("agent-deadline"); deadline.Changed {
 		command = command.With(message.Flag{Name: "--agent-deadline", Value: deadline.Value.String()})
 	}
 
 	// Only a configuration can sign the record.
-	signer := wiring.SignerHere(t)
-	switch mayMeanOtherMachines := len(t.Cluster.Endpoints) > 0; {
+	signer := t.SignerHere()
+	switch mayMeanOtherMachines := len(t.Settings.Endpoints) > 0; {
 	case !t.IsByFlags():
 		command.Program = t.Command()
 	case signer != nil && !mayMeanOtherMachines:
@@ -175,7 +176,7 @@ func (c hostlessCall) showInstalled(result datadir.Result) error {
 
 // showFinished prints the report of the last call, and what is left to do. It returns err.
 func (c hostlessCall) showFinished(t *wiring.Target, file *datadir.DecisionFile, report restore.Report,
-	r wiring.Recording,
+	r cluster.Recording,
 	err error) error {
 	t.Reporter.Close()
 	if report.Run == "" {
@@ -216,19 +217,19 @@ func (c hostlessCall) showCopies(file *datadir.DecisionFile) {
 }
 
 // showUnrecorded prints the command that records the restore on the machine that takes the backups.
-func (c hostlessCall) showUnrecorded(t *wiring.Target, why string, r wiring.Recording) {
+func (c hostlessCall) showUnrecorded(t *wiring.Target, why string, r cluster.Recording) {
 	finishWith := func(decision string) message.Command {
-		return message.Run("restore", t.Cluster.Name).Command.
+		return message.Run("restore", t.Settings.Name).Command.
 			With(message.Flag{Name: "--finish", Value: decision}).
 			With(message.Each("--without", c.flags.Without...)...)
 	}
 	c.say("The restore is not recorded, so the next backup raises an alarm: %s.", message.SafeLine(why))
 
-	if signer := wiring.SignerHere(t); r.IsConfigured && signer != nil {
+	if signer := t.SignerHere(); r.IsConfigured && signer != nil {
 		c.say("To record it with the configuration of this machine, run:")
-		if hasOtherEndpoints(t.Cluster, signer.Cluster) {
-			endpoints := message.Each("--endpoints", strings.Join(setting.Texts(t.Cluster.Endpoints), ","))
-			c.sayCommand(message.Run("config update", t.Cluster.Name).With(endpoints...).String())
+		if hasOtherEndpoints(t.Settings, signer.Settings) {
+			endpoints := message.Each("--endpoints", strings.Join(setting.Texts(t.Settings.Endpoints), ","))
+			c.sayCommand(message.Run("config update", t.Settings.Name).With(endpoints...).String())
 		}
 		c.sayCommand(finishWith(c.decision).String())
 		return
@@ -241,10 +242,10 @@ func (c hostlessCall) showUnrecorded(t *wiring.Target, why string, r wiring.Reco
 	c.say("Copy %s to the machine that takes the backups, and run there, as the user who takes them:", c.decision)
 	c.sayCommand(command.String())
 
-	hasConfiguration := t.ReadableConfig().Clusters[t.Cluster.Name] != nil // which config recover does not overwrite
+	hasConfiguration := t.ReadableConfig().Clusters[t.Settings.Name] != nil // which config recover does not overwrite
 	if r.IsConfigured && t.IsByFlags() && !hasConfiguration {
 		c.say("If that machine is lost, this one can take its place:")
-		c.sayCommand(t.WithSource(message.Run("config recover", t.Cluster.Name).Command).String())
+		c.sayCommand(t.WithSource(message.Run("config recover", t.Settings.Name).Command).String())
 		c.sayCommand(finishWith(c.decision).String())
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/restore"
@@ -43,7 +44,7 @@ It needs a configuration. To undo restore --data-dir, stop etcd, and put the old
 }
 
 func runRollback(ctx context.Context, env *wiring.Env, name, run string, f wiring.RestoreFlags) error {
-	ctx, end := wiring.WaitOnce(ctx)
+	ctx, end := cluster.WaitOnce(ctx)
 	defer end()
 	t, r, err := prepareRestore(ctx, env, name, f)
 	if err != nil {

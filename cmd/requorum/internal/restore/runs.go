@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -49,10 +50,10 @@ func runRuns(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags,
 	args []string, since string, last int) error {
 	start, err := history.ParseTime(since, cli.Now())
 	if err != nil {
-		return cli.Usage("--since: %v", err)
+		return message.Usage("--since: %v", err)
 	}
 	if last < 0 {
-		return cli.Usage("--last %d: it cannot be negative", last)
+		return message.Usage("--last %d: it cannot be negative", last)
 	}
 	targets, err := env.Targets(from, args)
 	if err != nil {
@@ -82,7 +83,7 @@ func runRuns(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags,
 // readRuns returns the last runs of the cluster since a time (last 0: all of them), and the unfinished one. Stores and
 // hosts that do not answer cause warnings.
 func readRuns(ctx context.Context, t *wiring.Target, from time.Time, last int) (clusterRuns, error) {
-	found := clusterRuns{Cluster: t.Cluster.Name, Runs: []catalog.Run{}}
+	found := clusterRuns{Cluster: t.Settings.Name, Runs: []catalog.Run{}}
 	repo, err := t.Repository(ctx)
 	if err != nil {
 		return found, err
@@ -94,16 +95,16 @@ func readRuns(ctx context.Context, t *wiring.Target, from time.Time, last int) (
 	}
 	runs, err := records.ReadAcknowledged(ctx, shown[earlier:])
 	if err != nil {
-		t.PrintNote("warning: runs of %s: %v", t.Cluster.Name, err)
+		t.PrintNote("warning: runs of %s: %v", t.Settings.Name, err)
 	}
 	found.Runs = append(found.Runs, runs...)
 	if earlier > 0 {
-		t.PrintNote("%s: %s since %s not shown: --last 0 shows all", t.Cluster.Name,
+		t.PrintNote("%s: %s since %s not shown: --last 0 shows all", t.Settings.Name,
 			catalog.Count(earlier, "earlier run"), from.Format(time.RFC3339))
 	}
-	for _, path := range cli.FindHangupOutput(t.Spool().Dir, t.Cluster.Name) {
+	for _, path := range cli.FindHangupOutput(t.Spool().Dir, t.Settings.Name) {
 		if info, err := os.Stat(path); err == nil && info.ModTime().After(from) {
-			t.PrintNote("%s: a command has lost its terminal, and its output is in %s", t.Cluster.Name, path)
+			t.PrintNote("%s: a command has lost its terminal, and its output is in %s", t.Settings.Name, path)
 		}
 	}
 	found.Unfinished, err = unfinishedRun(ctx, t)
@@ -115,13 +116,13 @@ func unfinishedRun(ctx context.Context, t *wiring.Target) (*restore.HostRun, err
 	if !t.Restorable() {
 		return nil, t.NoPods
 	}
-	r, err := t.Restorer(ctx, wiring.RestoreFlags{})
+	r, err := t.Restorer(ctx, t.Request(wiring.RestoreFlags{}))
 	if err != nil {
 		return nil, err
 	}
 	last, err := r.Latest(ctx)
 	if err != nil {
-		t.PrintNote("warning: what the hosts of %s remember: %v", t.Cluster.Name, err)
+		t.PrintNote("warning: what the hosts of %s remember: %v", t.Settings.Name, err)
 	}
 	if last == nil || last.Ended {
 		return nil, nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/check"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/decide"
@@ -80,14 +81,14 @@ func runAcknowledge(ctx context.Context, env *wiring.Env, from *wiring.SourceFla
 	}
 	run, open, covered, err := check.FindRecord(ctx, repo, id)
 	if errors.Is(err, check.ErrNoRecord) {
-		return cli.Usage("cluster %s has no record of a restore or rollback %s, nor of a suspicious backup: "+
+		return message.Usage("cluster %s has no record of a restore or rollback %s, nor of a suspicious backup: "+
 			"%s shows those of a year", repo.Cluster(), id, message.Mention(ctx, "runs", repo.Cluster(), "--since", "365d ago"))
 	}
 	if err != nil {
 		return err
 	}
 	id = run.ID
-	result := acknowledged{Cluster: t.Cluster.Name, Run: id, Unproven: open, Acknowledged: run.Acknowledged}
+	result := acknowledged{Cluster: t.Settings.Name, Run: id, Unproven: open, Acknowledged: run.Acknowledged}
 	what := run.Kind + " " + id
 	if run.Kind == catalog.DoubtRecords {
 		what = "backup " + run.Snapshot
@@ -125,7 +126,7 @@ func acknowledgeIntent(ctx context.Context, t *wiring.Target, repo *repository.R
 	id string, dryRun bool) error {
 	revision, err := strconv.ParseInt(strings.TrimPrefix(id, string(intent)+"@"), 10, 64)
 	if err != nil || revision < 1 {
-		return cli.Usage("%s: expected %s@REVISION", id, intent)
+		return message.Usage("%s: expected %s@REVISION", id, intent)
 	}
 	f, err := t.FinderIn(ctx, repo)
 	if err != nil {
@@ -134,13 +135,13 @@ func acknowledgeIntent(ctx context.Context, t *wiring.Target, repo *repository.R
 	defer f.Close()
 	backups := catalog.NewTimeline(f.Lines, f.Snaps)
 	if len(backups) == 0 {
-		return cli.Usage("cluster %s has no backup, so there is nothing to acknowledge", t.Cluster.Name)
+		return message.Usage("cluster %s has no backup, so there is nothing to acknowledge", t.Settings.Name)
 	}
 	last := backups[len(backups)-1]
 	if revision > f.Captured(ctx, last.Revision).Reach(last).Revision {
 		// A typing error would hide the next deletion. If etcd is stopped, a disk can have the revision.
 		if live, err := f.Live(ctx); err == nil && live.Last < revision {
-			return cli.Usage("%s: the running cluster is only at revision %d", id, live.Last)
+			return message.Usage("%s: the running cluster is only at revision %d", id, live.Last)
 		}
 	}
 
@@ -150,7 +151,7 @@ func acknowledgeIntent(ctx context.Context, t *wiring.Target, repo *repository.R
 		return explainUnsigned(id, err)
 	}
 
-	result := acknowledged{Cluster: t.Cluster.Name, Run: id, Unproven: intent.Describe(revision)}
+	result := acknowledged{Cluster: t.Settings.Name, Run: id, Unproven: intent.Describe(revision)}
 	if !dryRun {
 		result.Acknowledged = &by
 		err = repo.Record(ctx, record)
@@ -165,7 +166,7 @@ func explainUnsigned(id string, err error) error {
 // findMissed returns the settlement that gives up what an id names, and its description.
 func findMissed(ctx context.Context, t *wiring.Target, repo *repository.Repository, id string) (
 	s history.Settlement, what string, err error) {
-	open, err := t.CheckTarget().ListMissed(ctx, repo)
+	open, err := check.TargetOf(t.Cluster).ListMissed(ctx, repo)
 	for _, w := range open {
 		if w.ID() == id {
 			what = "the loss of the writes up to backup " + w.Ref()
@@ -183,8 +184,8 @@ func findMissed(ctx context.Context, t *wiring.Target, repo *repository.Reposito
 	if err != nil {
 		return s, "", err
 	}
-	return s, "", cli.Usage("%s is unknown, or already settled: %s shows what is open", id,
-		message.Mention(ctx, "check", t.Cluster.Name))
+	return s, "", message.Usage("%s is unknown, or already settled: %s shows what is open", id,
+		message.Mention(ctx, "check", t.Settings.Name))
 }
 
 // acknowledgeMissed gives up the stored writes with an id, which a restore did not see.
@@ -201,7 +202,7 @@ func acknowledgeMissed(ctx context.Context, t *wiring.Target, repo *repository.R
 		return explainUnsigned(id, err)
 	}
 
-	result := acknowledged{Cluster: t.Cluster.Name, Run: id, Unproven: what}
+	result := acknowledged{Cluster: t.Settings.Name, Run: id, Unproven: what}
 	if !dryRun {
 		by.Run, result.Acknowledged = record.ID, &by
 		err = repo.Record(ctx, record)
@@ -230,7 +231,7 @@ func printAcknowledged(t *wiring.Target, result acknowledged, err error) error {
 }
 
 func newAcknowledgement(t *wiring.Target, run string) catalog.Acknowledgement {
-	return catalog.Acknowledgement{Run: run, Cluster: t.Cluster.Name, User: wiring.Operator(), Host: wiring.Hostname(),
+	return catalog.Acknowledgement{Run: run, Cluster: t.Settings.Name, User: cluster.DescribeUser(), Host: cluster.Hostname(),
 		Time: cli.Now().UTC().Truncate(time.Second)}
 }
 

@@ -46,7 +46,7 @@ func runPrune(ctx context.Context, env *wiring.Env, name, run string, f pruneFla
 	if err != nil {
 		return err
 	}
-	r, err := t.Restorer(ctx, wiring.RestoreFlags{DiscardWrites: f.discardWrites})
+	r, err := t.Restorer(ctx, t.Request(wiring.RestoreFlags{DiscardWrites: f.discardWrites}))
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func runPrune(ctx context.Context, env *wiring.Env, name, run string, f pruneFla
 	if err != nil {
 		return err
 	}
-	for _, m := range t.Cluster.Members { // the replay of a raft log leaves other members in the database
+	for _, m := range t.Settings.Members { // the replay of a raft log leaves other members in the database
 		o.Saved.Members = append(o.Saved.Members, catalog.Member{Name: m.Name, PeerURLs: []string{string(m.PeerURL)},
 			ClientURLs: []string{string(m.ClientURL)}})
 	}

@@ -45,7 +45,7 @@ func runCheckReadiness(ctx context.Context, env *wiring.Env) error {
 		return err
 	}
 	defer spool.Close()
-	defer env.DisconnectHosts() // which can have files in the spool
+	defer env.Session.Close() // which can have files in the spool
 	env.ShowKnownPaths(spool.KnownPaths())
 	env.Sweep(ctx, spool.Path())
 	cfg.SpoolDir = config.Path(spool.Path())
@@ -73,7 +73,7 @@ func runCheckReadiness(ctx context.Context, env *wiring.Env) error {
 func remoteMembers(env *wiring.Env, cfg *config.Config) iter.Seq2[config.Member, *ssh.Host] {
 	return func(yield func(config.Member, *ssh.Host) bool) {
 		for _, cl := range cfg.Sorted() {
-			t := &wiring.Target{Env: env, Config: cfg, Cluster: cl}
+			t := env.Bridge(env.Of(cfg, cl))
 			placed, _ := t.MemberHosts() // readiness reports the error
 			for i, m := range placed {
 				host, isRemote := m.On.(*ssh.Host)
@@ -92,7 +92,7 @@ func renewFetchedFiles(ctx context.Context, env *wiring.Env, cfg *config.Config)
 		if !cl.HasRemoteFiles() {
 			continue
 		}
-		t := &wiring.Target{Env: env, Config: cfg, Cluster: cl}
+		t := env.Bridge(env.Of(cfg, cl))
 		if err := t.StoredFiles().Renew(ctx); err != nil {
 			env.PrintNote("warning: %v", err)
 		}

@@ -10,6 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/check"
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/drill"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
@@ -129,7 +132,7 @@ func newCheckedConfig(path string, problems config.Problems, results []*diagnosi
 func reportProblems(env *wiring.Env, path string, problems config.Problems) error {
 	fmt.Fprintln(env.Prose(env.Err), problems.Error())
 	env.PrintNote("%s: %s", path, catalog.Count(len(problems), "problem"))
-	return cli.CodeError{Code: cli.ExitUsage}
+	return cli.CodeError{Code: exitcode.Usage}
 }
 
 // A checkDepth is how far a configuration is checked. Each includes those before it.
@@ -164,18 +167,18 @@ func checkConfigTo(ctx context.Context, env *wiring.Env, depth checkDepth) error
 	if cfg != nil {
 		targets := map[*config.Cluster]*wiring.Target{}
 		for _, cl := range cfg.Sorted() {
-			targets[cl] = wiring.TargetWithOneRepository(env, cfg, cl)
+			targets[cl] = env.Bridge(env.Of(cfg, cl).WithOneRepository())
 		}
 		problems = setup.CheckConfig(ctx, cfg, problems, setup.CheckOptions{
-			Offline: offline, Host: wiring.Hostname(),
+			Offline: offline, Host: cluster.Hostname(),
 			PrepareHosts: func() error { return env.PrepareHosts(cfg, env.Reporter) },
 			Cluster: func(cl *config.Cluster) setup.CheckedCluster {
 				t := new(*targets[cl]) // WithPods changes it
 				if !offline && t.WithPods().NoPods != nil {
 					env.PrintNote("warning: %s cannot be restored from here: %v", cl.Name, t.NoPods)
 				}
-				*cl = *t.Cluster // so that its pods are checked
-				return setup.CheckedCluster{Target: t.CheckTarget(),
+				*cl = *t.Settings // so that its pods are checked
+				return setup.CheckedCluster{Target: check.TargetOf(t.Cluster),
 					ProbeDrills: func(ctx context.Context) []config.Problem { return drill.ProbeDrills(ctx, t) },
 					Host:        func(m config.Member) (restore.Host, error) { return t.Host(m, nil) }}
 			},
@@ -214,7 +217,7 @@ func checkConfigTo(ctx context.Context, env *wiring.Env, depth checkDepth) error
 		return reportProblems(env, path, problems)
 	case slices.ContainsFunc(results, (*diagnosis.Readiness).HasFailed):
 		env.PrintNote("%s has no mistake, but a restore would not work as it should", path)
-		return cli.CodeError{Code: cli.ExitPartly}
+		return cli.CodeError{Code: exitcode.Partly}
 	case env.JSON():
 		return nil
 	case depth == depthConnections && !env.IsDetailed(): // init goes on to its result
@@ -224,7 +227,7 @@ func checkConfigTo(ctx context.Context, env *wiring.Env, depth checkDepth) error
 	switch {
 	case offline:
 		how = "nothing was connected to"
-	case slices.ContainsFunc(cfg.Sorted(), wiring.IsRepairedOnNode):
+	case slices.ContainsFunc(cfg.Sorted(), cluster.IsRepairedOnNode):
 		how = "every endpoint and store answers"
 	case slices.ContainsFunc(cfg.Sorted(), lacksMembers):
 		how = "every endpoint and store answers, but members are not configured"
@@ -244,8 +247,8 @@ func checkReadiness(ctx context.Context, env *wiring.Env, cfg *config.Config,
 		if known.Within("spool_dir") || known.Within("ssh") || slices.ContainsFunc(cl.Stores, isBroken) {
 			continue
 		}
-		t := wiring.TargetWithOneRepository(env, cfg, cl)
-		r := t.RestorersReadiness(ctx)
+		t := env.Bridge(env.Of(cfg, cl).WithOneRepository())
+		r := check.RestorersReadiness(ctx, t.Cluster)
 		t.PreparePatroniMachines(ctx)
 		isShown := !env.IsRemedy || env.IsDetailed() || !r.Ready
 		if results = append(results, r); isShown && !env.JSON() && ctx.Err() == nil {

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
@@ -30,7 +32,7 @@ func editConfig(ctx context.Context, t *wiring.Target, change func(*config.Edit)
 	if err != nil {
 		return err
 	}
-	edit := config.NewEdit(old, t.Cluster.Name)
+	edit := config.NewEdit(old, t.Settings.Name)
 	change(edit)
 	text, err := edit.Text()
 	if err != nil {
@@ -63,7 +65,7 @@ func saveConfig(ctx context.Context, t *wiring.Target, old, text []byte) error {
 	if err != nil {
 		return err
 	}
-	t.Config, t.Cluster = cfg, cfg.Clusters[t.Cluster.Name]
+	t.Config, t.Settings = cfg, cfg.Clusters[t.Settings.Name]
 	switch reloaded, err := setup.ReloadService(ctx, file); {
 	case err != nil:
 		t.PrintNote("warning: %v", err)
@@ -81,13 +83,13 @@ func storeConfig(ctx context.Context, t *wiring.Target) (string, error) {
 	repo, err := t.Repository(ctx)
 	var taken backup.Result
 	if err == nil {
-		taken, err = t.WithPods().Take(ctx, repo, wiring.TakeFlags{Held: true}, t.Reporter)
+		taken, err = t.WithPods().Take(ctx, repo, cluster.TakeFlags{Held: true}, t.Reporter)
 	}
 	t.Reporter.Close()
 	if err != nil {
 		t.PrintNote("warning: the configuration is changed, but a store has no backup with it yet: %v", err)
-		t.PrintNote("next: %sbackup %s", t.CommandPrefix(), t.Cluster.Name)
-		return taken.ID, cli.CodeError{Code: cli.ExitPartly}
+		t.PrintNote("next: %sbackup %s", t.CommandPrefix(), t.Settings.Name)
+		return taken.ID, cli.CodeError{Code: exitcode.Partly}
 	}
 	t.PrintNote("backup %s has the new configuration", taken.ID)
 	return taken.ID, nil

@@ -50,7 +50,7 @@ needed for backups is switched off.`,
 
 func runConfigRecover(ctx context.Context, env *wiring.Env, name string, from wiring.SourceFlags, to string) error {
 	if len(from.Stores) == 0 {
-		return cli.Usage("--store is missing: the URL of the bucket or directory that contains the backups, such as " +
+		return message.Usage("--store is missing: the URL of the bucket or directory that contains the backups, such as " +
 			"s3://bucket/prefix?region=…")
 	}
 	from.Restores = true
@@ -58,7 +58,7 @@ func runConfigRecover(ctx context.Context, env *wiring.Env, name string, from wi
 	if err != nil {
 		return err
 	}
-	t, err := env.ClusterFromFlags(&from, stored.Cluster.Name)
+	t, err := env.ClusterFromFlags(&from, stored.Settings.Name)
 	if err != nil {
 		return err
 	}

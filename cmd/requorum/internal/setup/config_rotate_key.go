@@ -7,9 +7,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
+	"github.com/requorum/requorum/config/keyfile"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/setup"
 )
@@ -30,7 +33,7 @@ Other recipients and the signers stay. The old key stays in identity_file, so th
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.confirm && f.status {
-				return cli.Usage("give one of --confirm and --status")
+				return message.Usage("give one of --confirm and --status")
 			}
 			t, err := targetToEdit(env, args)
 			if err != nil {
@@ -47,41 +50,41 @@ Other recipients and the signers stay. The old key stays in identity_file, so th
 
 // rotated is the JSON contract of config rotate-key.
 type rotated struct {
-	Cluster    string          `json:"cluster"`
-	KeyFile    string          `json:"key_file"`
-	Recipients []string        `json:"recipients"`
-	Open       bool            `json:"open"` // the rotation waits for --confirm
-	Backup     string          `json:"backup,omitempty"`
-	OldKeys    []setup.KeyNeed `json:"old_keys,omitempty"` // once it is confirmed
+	Cluster    string            `json:"cluster"`
+	KeyFile    string            `json:"key_file"`
+	Recipients []string          `json:"recipients"`
+	Open       bool              `json:"open"` // the rotation waits for --confirm
+	Backup     string            `json:"backup,omitempty"`
+	OldKeys    []keyfile.KeyNeed `json:"old_keys,omitempty"` // once it is confirmed
 }
 
 func rotateKey(ctx context.Context, t *wiring.Target, f rotateFlags) error {
-	was := setting.Texts(t.Cluster.Recipients)
-	if len(was) == 0 || t.Cluster.IdentityFile == "" {
-		return cli.Usage("cluster %s needs recipients and identity_file: rotate the key on a machine that has it",
-			t.Cluster.Name)
+	was := setting.Texts(t.Settings.Recipients)
+	if len(was) == 0 || t.Settings.IdentityFile == "" {
+		return message.Usage("cluster %s needs recipients and identity_file: rotate the key on a machine that has it",
+			t.Settings.Name)
 	}
-	keys, err := setup.ReadKeyFile(string(t.Cluster.IdentityFile))
+	keys, err := keyfile.Read(string(t.Settings.IdentityFile))
 	if err != nil {
-		return cli.Usage("%v", err)
+		return message.Usage("%v", err)
 	}
-	result := rotated{Cluster: t.Cluster.Name, KeyFile: keys.Path, Recipients: was}
+	result := rotated{Cluster: t.Settings.Name, KeyFile: keys.Path, Recipients: was}
 	r := keys.Last(was)
 	switch {
 	case f.status:
 	case f.confirm && !slices.Contains(was, r.New):
-		return cli.Usage("there is no new key to confirm: begin with %sconfig rotate-key %s", t.CommandPrefix(),
-			t.Cluster.Name)
+		return message.Usage("there is no new key to confirm: begin with %sconfig rotate-key %s", t.CommandPrefix(),
+			t.Settings.Name)
 	case f.confirm:
 		result.Recipients, r.Old = r.Confirmed(was), nil
 	default:
 		if !r.IsOpen() {
 			if r, err = keys.Begin(was, cli.Now()); err != nil {
-				return cli.Usage("%v", err)
+				return message.Usage("%v", err)
 			}
 		}
 		result.Recipients = r.Both(was)
-		for _, signer := range t.Cluster.Signers { // the copy must prove who wrote the backups
+		for _, signer := range t.Settings.Signers { // the copy must prove who wrote the backups
 			recordSigner(t.App, keys.Path, setup.SigningKey{Signer: signer})
 		}
 	}
@@ -95,7 +98,7 @@ func rotateKey(ctx context.Context, t *wiring.Target, f rotateFlags) error {
 		var unread error
 		if result.OldKeys, unread = keys.Needs(ctx, listClusters(t.Env, t.Config)); unread != nil {
 			t.PrintNote("warning: %v", unread)
-			err = cli.CodeError{Code: cli.ExitPartly}
+			err = cli.CodeError{Code: exitcode.Partly}
 		}
 	}
 	if t.JSON() {
@@ -106,16 +109,16 @@ func rotateKey(ctx context.Context, t *wiring.Target, f rotateFlags) error {
 }
 
 // listClusters returns all clusters of a configuration for a key rotation.
-func listClusters(env *wiring.Env, cfg *config.Config) (all []setup.KeyUser) {
+func listClusters(env *wiring.Env, cfg *config.Config) (all []keyfile.KeyUser) {
 	for _, cl := range cfg.Sorted() {
-		t := &wiring.Target{Env: env, Config: cfg, Cluster: cl}
-		all = append(all, setup.KeyUser{IdentityFile: string(cl.IdentityFile), Recipients: setting.Texts(cl.Recipients),
+		t := env.Bridge(env.Of(cfg, cl))
+		all = append(all, keyfile.KeyUser{IdentityFile: string(cl.IdentityFile), Recipients: setting.Texts(cl.Recipients),
 			Open: t.Repository})
 	}
 	return all
 }
 
-func showRotation(a *cli.App, result rotated, r setup.Rotation) {
+func showRotation(a *cli.App, result rotated, r keyfile.Rotation) {
 	command := a.CommandPrefix() + "config rotate-key " + result.Cluster
 	out := a.Prose(a.Out)
 	switch {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/disk"
@@ -68,7 +70,7 @@ func updateConfig(ctx context.Context, t *wiring.Target, f updateFlags) error {
 		return err
 	}
 	update, err := setup.FindUpdate(ctx, old, setup.UpdateOptions{
-		Cluster: t.Cluster, Connect: wiring.Choosing(t, f.endpoints).DialTo, Hosts: t.SSH, User: wiring.Username(),
+		Cluster: t.Settings, Connect: t.Choosing(f.endpoints).DialTo, Hosts: t.SSH, User: cluster.Username(),
 		Endpoints: f.endpoints, OtherCluster: f.otherCluster, Forget: f.forget, Holds: readHolds(ctx, t),
 		HasEndpoints: slices.Contains(t.Config.Positions(), t.Key("endpoints")),
 	})
@@ -76,7 +78,7 @@ func updateConfig(ctx context.Context, t *wiring.Target, f updateFlags) error {
 		return err
 	}
 	showUpdate(t.App, update)
-	result := updated{File: t.Config.File, Cluster: t.Cluster.Name, Update: update}
+	result := updated{File: t.Config.File, Cluster: t.Settings.Name, Update: update}
 	if len(update.Changes) > 0 && !f.dryRun {
 		var text []byte
 		if text, err = update.Text(); err == nil {
@@ -92,7 +94,7 @@ func updateConfig(ctx context.Context, t *wiring.Target, f updateFlags) error {
 		return err
 	}
 	if len(update.Unknown) > 0 {
-		err = cli.CodeError{Code: cli.ExitPartly}
+		err = cli.CodeError{Code: exitcode.Partly}
 	}
 	changes := catalog.Count(len(update.Changes), "change")
 	switch {

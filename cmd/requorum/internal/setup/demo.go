@@ -15,6 +15,8 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/backup/capture"
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/demo"
 	"github.com/requorum/requorum/cmd/requorum/internal/keys"
@@ -87,7 +89,7 @@ func runDemo(ctx context.Context, env *wiring.Env, storeURL string, keep bool) (
 	}
 	result, err := demo.Run(ctx, o)
 	if err == nil && !result.OK {
-		err = cli.CodeError{Code: cli.ExitError}
+		err = cli.CodeError{Code: exitcode.Error}
 	}
 	if env.JSON() {
 		line, jsonErr := json.Marshal(result)
@@ -136,7 +138,7 @@ func demoProduct(ctx context.Context, env *wiring.Env, configFile string) (p dem
 		if err != nil {
 			return backup.Result{}, err
 		}
-		return t.Take(ctx, repo, wiring.TakeFlags{Prove: true, Held: true}, t.Reporter)
+		return t.Take(ctx, repo, cluster.TakeFlags{Prove: true, Held: true}, t.Reporter)
 	}
 	captured, err := t.Repository(ctx)
 	if err != nil {
@@ -144,7 +146,7 @@ func demoProduct(ctx context.Context, env *wiring.Env, configFile string) (p dem
 	}
 	p.Capture = func(ctx context.Context, needsBackup func(), stored func(time.Time)) {
 		capture.Run(ctx, capture.Options{
-			Interval: time.Duration(t.Cluster.Capture), Connect: t.Dial, Repository: captured,
+			Interval: time.Duration(t.Settings.Capture), Connect: t.Dial, Repository: captured,
 			Queue: captured.Changes().Queue,
 			Backup: func(context.Context) bool {
 				needsBackup()
@@ -159,14 +161,14 @@ func demoProduct(ctx context.Context, env *wiring.Env, configFile string) (p dem
 	p.Restore = func(ctx context.Context) (restore.Report, error) {
 		t.Narrate()
 		t.Summary.HasOwnMembers = true
-		r, err := t.Restorer(ctx, wiring.RestoreFlags{Yes: true})
+		r, err := t.Restorer(ctx, t.Request(wiring.RestoreFlags{Yes: true}))
 		if err != nil {
 			return restore.Report{}, err
 		}
 		report, err := r.Run(ctx)
 		t.Reporter.Close()
 		if report.Run != "" {
-			restorecmd.ShowReport(t, t.Cluster.Name, report)
+			restorecmd.ShowReport(t, t.Settings.Name, report)
 		}
 		return report, err
 	}

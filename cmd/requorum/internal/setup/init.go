@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
@@ -105,7 +107,7 @@ type initialized struct {
 func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) error {
 	env.ConfigFile = cmp.Or(env.ConfigFile, os.Getenv(config.FileVariable), setup.DefaultFile())
 	if f.dailyCheck && setup.ServiceFor(env.ConfigFile) == nil {
-		return cli.Usage("--daily-check needs root, the package, and its configuration /etc/requorum/requorum.yaml")
+		return message.Usage("--daily-check needs root, the package, and its configuration /etc/requorum/requorum.yaml")
 	}
 	if err := env.UseEnvironment(env.ConfigFile); err != nil {
 		return err
@@ -143,7 +145,7 @@ func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) err
 		}
 	}
 
-	d := found.Draft(f.ConfigFlags(name), wiring.Hostname())
+	d := found.Draft(f.ConfigFlags(name), cluster.Hostname())
 	d.IsForCron = f.cron
 	cfg, err := config.FromFlags(d.Flags)
 	if err != nil {
@@ -187,7 +189,7 @@ func inspectForInit(ctx context.Context, env *wiring.Env, cfg *config.Config, na
 	}
 	env.PrintNote("%s", found)
 
-	return found, undo, refusePlainPassword(found.Draft(asked, wiring.Hostname()), f.Endpoints,
+	return found, undo, refusePlainPassword(found.Draft(asked, cluster.Hostname()), f.Endpoints,
 		"repeat this with --endpoints")
 }
 
@@ -198,7 +200,7 @@ func refusePlainPassword(d setup.Draft, chosen []string, how string) error {
 	if len(withheld) == 0 {
 		return nil
 	}
-	return cli.Usage("nothing was written: the other members serve http, so etcd's password would cross the network "+
+	return message.Usage("nothing was written: the other members serve http, so etcd's password would cross the network "+
 		"unencrypted. Give them https URLs, or, to allow it, %s %s", how,
 		strings.Join(slices.Concat(d.Endpoints, withheld), ","))
 }
@@ -241,9 +243,9 @@ func finishInit(ctx context.Context, env *wiring.Env, d setup.Draft, f initFlags
 			env.PrintNote("Afterwards: %s", repeatInit(env.App, d.Cluster, f))
 		}
 		if env.JSON() {
-			return env.PrintResult(result, cli.CodeError{Code: cli.ExitPartly})
+			return env.PrintResult(result, cli.CodeError{Code: exitcode.Partly})
 		}
-		return cli.CodeError{Code: cli.ExitPartly}
+		return cli.CodeError{Code: exitcode.Partly}
 	}
 
 	if d.StoresOnlyBesideEtcd(ctx) {
@@ -260,16 +262,16 @@ func (f *initFlags) validate(terminal bool) error {
 	case err != nil, terminal:
 		return err
 	case len(f.Stores) == 0:
-		return cli.Usage("where to store backups? There is no terminal to ask on, so give --store")
+		return message.Usage("where to store backups? There is no terminal to ask on, so give --store")
 	case !f.choosesEncryption():
-		return cli.Usage("encrypt backups? There is no terminal to ask on, so give --encrypt or --unencrypted")
+		return message.Usage("encrypt backups? There is no terminal to ask on, so give --encrypt or --unencrypted")
 	}
 	return nil
 }
 
 func (f *initFlags) refuseTwoEncryptions() error {
 	if f.encrypt && f.Unencrypted || len(f.Recipients) > 0 && (f.encrypt || f.Unencrypted) {
-		return cli.Usage("give one of --encrypt, --unencrypted and --recipient")
+		return message.Usage("give one of --encrypt, --unencrypted and --recipient")
 	}
 	return nil
 }
@@ -287,7 +289,7 @@ func askForInit(ctx context.Context, a *cli.App, f *initFlags) error {
 			return err
 		}
 		if answer == "" {
-			return cli.Usage("nothing was written: init needs a place for backups")
+			return message.Usage("nothing was written: init needs a place for backups")
 		}
 		f.Stores = []string{answer}
 	}

@@ -6,11 +6,13 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/etcd"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/process"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/setup"
@@ -30,15 +32,15 @@ func initAgain(ctx context.Context, env *wiring.Env, name string, f initFlags) e
 	if err != nil {
 		return err
 	}
-	cl := t.Cluster
+	cl := t.Settings
 	if flag := f.findContradiction(t.Config, cl); flag != "" {
-		return cli.Usage("%s exists and is not overwritten, and %s asks for something else: edit the file, or leave the "+
+		return message.Usage("%s exists and is not overwritten, and %s asks for something else: edit the file, or leave the "+
 			"flag out", env.ConfigFile, flag)
 	}
 	if len(f.Endpoints) > 0 {
 		given, configured := askMembers(ctx, t, f.Endpoints), askMembers(ctx, t, nil)
 		if given != nil && configured != nil && !reflect.DeepEqual(given, configured) {
-			return cli.Usage("--endpoints lead to another cluster than %s: to add it, give it a name, as in init NAME",
+			return message.Usage("--endpoints lead to another cluster than %s: to add it, give it a name, as in init NAME",
 				cl.Name)
 		}
 	}
@@ -72,13 +74,13 @@ func initAgain(ctx context.Context, env *wiring.Env, name string, f initFlags) e
 // initWithoutMembers inspects the configured cluster, also if it does not serve. It writes the members if it has seen
 // them all.
 func initWithoutMembers(ctx context.Context, t *wiring.Target, result initialized, f initFlags) error {
-	env, name := t.Env, t.Cluster.Name
+	env, name := t.Env, t.Settings.Name
 	d, err := draftMembers(ctx, t, f)
 	if err != nil {
 		return err
 	}
 	if d.Distribution() != "" {
-		return cli.Usage("%s restores this etcd itself, so it gets no members: add `distribution: %[1]s` to cluster %s in %s",
+		return message.Usage("%s restores this etcd itself, so it gets no members: add `distribution: %[1]s` to cluster %s in %s",
 			d.Distribution(), name, env.ConfigFile)
 	}
 
@@ -87,7 +89,7 @@ func initWithoutMembers(ctx context.Context, t *wiring.Target, result initialize
 	mayEdit := isOwn || d.IsDead() || cli.IsTerminal(env.In)
 	if d.Complete() && mayEdit {
 		how := "set endpoints in " + env.ConfigFile + " to"
-		if err := refusePlainPassword(d, setting.Texts(t.Cluster.Endpoints), how); err != nil {
+		if err := refusePlainPassword(d, setting.Texts(t.Settings.Endpoints), how); err != nil {
 			return err
 		}
 		if err := addMembers(ctx, t, d); err != nil {
@@ -120,7 +122,7 @@ func initWithoutMembers(ctx context.Context, t *wiring.Target, result initialize
 
 // draftMembers finds out how the members of a configured cluster run.
 func draftMembers(ctx context.Context, t *wiring.Target, f initFlags) (setup.Draft, error) {
-	cl := t.Cluster
+	cl := t.Settings
 	reach := config.Flags{Cluster: cl.Name, Endpoints: setting.Texts(cl.Endpoints), Username: cl.Username,
 		Password: cl.Password.Reveal(), PasswordFile: string(cl.PasswordFile)}
 	if cl.TLS != nil {
@@ -133,7 +135,7 @@ func draftMembers(ctx context.Context, t *wiring.Target, f initFlags) (setup.Dra
 		return setup.Draft{}, err
 	}
 	t.PrintNote("%s", found)
-	return found.Draft(reach, wiring.Hostname()), nil
+	return found.Draft(reach, cluster.Hostname()), nil
 }
 
 // addMembers writes the members of a complete draft into the configuration.
@@ -144,7 +146,7 @@ func addMembers(ctx context.Context, t *wiring.Target, d setup.Draft) error {
 	}
 	text, err := d.AddMembers(old)
 	if err == nil {
-		text, err = d.AddControlPlane(text, t.Cluster)
+		text, err = d.AddControlPlane(text, t.Settings)
 	}
 	if err != nil {
 		return fmt.Errorf("edit %s: %w", t.Config.File, err)
@@ -184,7 +186,7 @@ func (f *initFlags) findContradiction(cfg *config.Config, cl *config.Cluster) st
 // askMembers returns the members of the cluster at some endpoints or, if they are nil, at the configured ones. Without
 // a response, it returns nil.
 func askMembers(ctx context.Context, t *wiring.Target, endpoints []string) []etcd.Member {
-	client, err := wiring.Choosing(t, endpoints).DialTo(endpoints)
+	client, err := t.Choosing(endpoints).DialTo(endpoints)
 	if err != nil {
 		return nil
 	}

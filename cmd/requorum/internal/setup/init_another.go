@@ -8,10 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/setup"
 )
 
@@ -37,19 +38,19 @@ func initAnother(ctx context.Context, env *wiring.Env, cfg *config.Config, name 
 	if err != nil {
 		return err
 	}
-	d := found.Draft(f.ConfigFlags(name), wiring.Hostname())
+	d := found.Draft(f.ConfigFlags(name), cluster.Hostname())
 	if d.IsDead() {
-		return cli.Usage("%s has no cluster %s, and the etcd on this machine does not serve: to add it, start it first",
+		return message.Usage("%s has no cluster %s, and the etcd on this machine does not serve: to add it, start it first",
 			cfg.File, name)
 	}
 	for _, cl := range cfg.Sorted() {
 		if d.HasEndpointOf(cl) {
-			return cli.Usage("%s has this etcd already, as %s: use that name, or give --endpoints of another cluster",
+			return message.Usage("%s has this etcd already, as %s: use that name, or give --endpoints of another cluster",
 				cfg.File, cl.Name)
 		}
 	}
 	if !f.choosesEncryption() && usesBucket(cfg, f.Stores) {
-		return cli.Usage("encrypt the backups of %s in the bucket? Give --encrypt or --unencrypted", name)
+		return message.Usage("encrypt the backups of %s in the bucket? Give --encrypt or --unencrypted", name)
 	}
 	if err := tryStores(ctx, findNewStores(cfg, f.Stores)); err != nil {
 		return err

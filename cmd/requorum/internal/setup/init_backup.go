@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/backups"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
@@ -44,7 +46,7 @@ func firstBackup(ctx context.Context, env *wiring.Env, result initialized, f ini
 		return context.Cause(ctx)
 	}
 	if err == nil && (b.failure != nil || left != nil) {
-		err = cli.CodeError{Code: cli.ExitPartly}
+		err = cli.CodeError{Code: exitcode.Partly}
 	}
 
 	if !env.JSON() && !env.IsRemedy {
@@ -99,7 +101,7 @@ func startBackups(ctx context.Context, env *wiring.Env, name string, f initFlags
 		return p, err
 	}
 
-	needsStart := usesService && !service.IsWorking(ctx, t.Config, t.Cluster)
+	needsStart := usesService && !service.IsWorking(ctx, t.Config, t.Settings)
 	if !hasHandedOver && !needsStart {
 		p.ID = setup.FindCurrentBackup(ctx, t.Config, repo)
 	}
@@ -111,8 +113,8 @@ func startBackups(ctx context.Context, env *wiring.Env, name string, f initFlags
 
 	if usesService {
 		narrate(env, "starting the service, and waiting up to %s for its backup; journalctl -fu requorum shows its log",
-			t.Cluster.Schedules.Deadline)
-		p.Result, p.failure = service.BackUp(ctx, t.Config, t.Cluster, repo)
+			t.Settings.Schedules.Deadline)
+		p.Result, p.failure = service.BackUp(ctx, t.Config, t.Settings, repo)
 		p.isByService = p.ID != ""
 	}
 	if ctx.Err() != nil {
@@ -123,7 +125,7 @@ func startBackups(ctx context.Context, env *wiring.Env, name string, f initFlags
 	}
 
 	defer env.Reporter.Close()
-	p.Result, err = t.Take(ctx, repo, wiring.TakeFlags{}, env.Reporter)
+	p.Result, err = t.Take(ctx, repo, cluster.TakeFlags{}, env.Reporter)
 	return p, err
 }
 
@@ -183,7 +185,7 @@ func handOver(ctx context.Context, env *wiring.Env, name string, service *setup.
 		return askToShare(ctx, env.App, receiver)
 	}
 
-	handed, err := setup.HandOver(ctx, t.Config, t.Cluster, service, t.StoredFiles(), confirm)
+	handed, err := setup.HandOver(ctx, t.Config, t.Settings, service, t.StoredFiles(), confirm)
 	if len(handed.Variables) > 0 {
 		narrate(env, "saved %s in %s", strings.Join(handed.Variables, ", "), config.EnvironmentFile(env.ConfigFile))
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/setup"
 )
 
@@ -18,7 +19,7 @@ Use cron anyway?`
 func switchToCron(ctx context.Context, t *wiring.Target) error {
 	hasService := setup.ServiceFor(t.Config.File) != nil // it would go on beside cron
 	if hasService || !cli.IsTerminal(t.In) {
-		return cli.Usage(`with cron, the writes between backups are not saved. To use cron anyway, stop `+
+		return message.Usage(`with cron, the writes between backups are not saved. To use cron anyway, stop `+
 			`"requorum serve", set "capture: 0s" in %s, and repeat this command`, t.ConfigFile)
 	}
 
@@ -27,7 +28,7 @@ func switchToCron(ctx context.Context, t *wiring.Target) error {
 		return err
 	}
 	if !agrees {
-		return cli.Usage("nothing was changed. To take backups without cron, run: %sserve", t.CommandPrefix())
+		return message.Usage("nothing was changed. To take backups without cron, run: %sserve", t.CommandPrefix())
 	}
 
 	return editConfig(ctx, t, func(e *config.Edit) { e.SetText("capture", "0s") })

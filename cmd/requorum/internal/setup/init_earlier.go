@@ -8,12 +8,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/names"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/setup"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -21,7 +22,7 @@ import (
 
 // adviseEarlierJob returns what to do about a job that has written backups of this etcd without the configuration.
 func adviseEarlierJob(t *wiring.Target) string {
-	if len(t.Cluster.Recipients) > 0 {
+	if len(t.Settings.Recipients) > 0 {
 		return "From now on, a cron job or serve with --store is refused unless it encrypts, so start the new backups now."
 	}
 	return "If a cron job or serve with --store still runs, stop it as soon as the new backups are taken."
@@ -33,21 +34,21 @@ func chooseName(ctx context.Context, env *wiring.Env, f *initFlags) (string, err
 	if err != nil {
 		return "", err
 	}
-	place, err := wiring.OpenPlace(ctx, &wiring.Target{Env: env, Config: cfg, Cluster: cfg.Clusters[config.FoundCluster]})
+	place, err := env.Of(cfg, cfg.Clusters[config.FoundCluster]).OpenPlace(ctx)
 	if err != nil {
 		return "", err
 	}
 
-	names := place.ListChoices(ctx)
+	stored := place.ListChoices(ctx)
 	switch {
-	case len(names) == 0:
+	case len(stored) == 0:
 		return config.FoundCluster, nil
 	case !cli.IsTerminal(env.In):
-		return "", wiring.RefuseNameless(env, names)
+		return "", wiring.RefuseNameless(env, stored)
 	}
 
 	question := "The store has backups of:\n"
-	for _, n := range names {
+	for _, n := range stored {
 		question += fmt.Sprintf("  %s: %s\n", message.SafeLine(n.Path), n.Describe(cli.Now()))
 	}
 	question += "If one of them is this etcd, type its name: under a second name, a restore can miss the newest writes.\n"
@@ -55,10 +56,10 @@ func chooseName(ctx context.Context, env *wiring.Env, f *initFlags) (string, err
 	if err != nil || config.IsName(answer) {
 		return answer, err
 	}
-	if !slices.ContainsFunc(names, func(n setup.StoredName) bool { return n.Path == answer }) {
-		return "", cli.Usage("nothing was written: %q is no name for a cluster: use letters, digits, - and _", answer)
+	if !slices.ContainsFunc(stored, func(n names.StoredName) bool { return n.Path == answer }) {
+		return "", message.Usage("nothing was written: %q is no name for a cluster: use letters, digits, - and _", answer)
 	}
-	name, _ := wiring.ArgumentsFor(answer)
+	name, _ := cluster.ArgumentsFor(answer)
 	f.Path = answer
 	return name, nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/setup"
 )
 
@@ -36,7 +37,7 @@ func tryStores(ctx context.Context, urls []string) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case len(causes) > 0:
-		return cli.Usage("--store: %s\nNothing was written: correct that, and repeat init", strings.Join(causes, "\n"))
+		return message.Usage("--store: %s\nNothing was written: correct that, and repeat init", strings.Join(causes, "\n"))
 	}
 	return nil
 }
@@ -76,7 +77,7 @@ func provideKeys(a *cli.App, d *setup.Draft, f initFlags) error {
 
 	earlier, err := setup.FindEarlierKeys(keyPath(a))
 	if err != nil {
-		return cli.Usage("%s exists and is not overwritten, but it cannot be used: %v", keyPath(a), err)
+		return message.Usage("%s exists and is not overwritten, but it cannot be used: %v", keyPath(a), err)
 	}
 	if earlier == nil {
 		return createKeys(a, d)
@@ -150,5 +151,5 @@ func refuseExisting(path, advice string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return cmp.Or(err, cli.Usage("%s exists and is not overwritten; %s", path, advice))
+	return cmp.Or(err, message.Usage("%s exists and is not overwritten; %s", path, advice))
 }

@@ -22,13 +22,13 @@ func setUpReadiness(ctx context.Context, env *wiring.Env, end *ending) error {
 	if err != nil {
 		return err
 	}
-	end.canDecrypt = canDecrypt(t.Cluster)
+	end.canDecrypt = canDecrypt(t.Settings)
 
 	if !end.Restore && end.flags.dailyCheck {
 		return errors.New("the daily check is not enabled, because it tries the members, and the configuration has none")
 	}
 	if !end.Restore {
-		if t.CheckTarget().HasV2Keys(ctx) { // with members, the readiness has it
+		if check.TargetOf(t.Cluster).HasV2Keys(ctx) { // with members, the readiness has it
 			env.PrintNote("warning: %s: %s", check.V2Problem, check.V2Advice)
 		}
 		return nil
@@ -86,12 +86,12 @@ func enableTimer(ctx context.Context, t *wiring.Target) error {
 	}
 
 	switch {
-	case t.Cluster.Objectives.ReadinessAge > 0:
+	case t.Settings.Objectives.ReadinessAge > 0:
 		return nil
 	case setup.IsFromInit(t.Config.File):
-		return setup.AddTimerObjective(ctx, t.Config, t.Cluster)
+		return setup.AddTimerObjective(ctx, t.Config, t.Settings)
 	}
 	t.PrintNote("For an alert when it stops, add `readiness_age: %s` to the objectives of %s in %s.", setup.TimerAge,
-		t.Cluster.Name, t.Config.File)
+		t.Settings.Name, t.Config.File)
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/kubeapi"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore/statefulset"
 )
 
@@ -98,7 +99,7 @@ func (f *initFlags) askForClientCert(err error) error {
 	if !f.hasServerCert || !isDenied && !errors.Is(err, etcd.ErrTLS) {
 		return err
 	}
-	return cli.Usage("the pods have only etcd's own certificate, and it does not work for a client: %v\nGive that of a "+
+	return message.Usage("the pods have only etcd's own certificate, and it does not work for a client: %v\nGive that of a "+
 		"client with the root role, with --cert FILE --key FILE. Kamaji has it in a Secret whose name ends in "+
 		"root-client-certs", err)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/setup"
 )
 
@@ -39,7 +40,7 @@ a rebuilt machine takes its signing key from there.`,
 				return createSigningPair(a, to, identity)
 			}
 			if identity != "" {
-				return cli.Usage("--identity-file needs --signing; -f FILE names the file for a new identity")
+				return message.Usage("--identity-file needs --signing; -f FILE names the file for a new identity")
 			}
 			key, err := archive.NewKeyPair()
 			if err != nil {
@@ -74,7 +75,7 @@ func identityFile(key archive.KeyPair) []byte {
 func createSigningPair(a *cli.App, to, identity string) error {
 	if identity != "" {
 		if _, err := archive.ReadIdentities(identity); err != nil {
-			return cli.Usage("--identity-file: %v", err)
+			return message.Usage("--identity-file: %v", err)
 		}
 	}
 	signer, err := drills.NewSigner()

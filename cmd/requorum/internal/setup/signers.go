@@ -50,12 +50,12 @@ func addSigner(ctx context.Context, t *wiring.Target) error {
 		return err
 	}
 	signer := key.Signer
-	if t.Cluster.SigningKey != config.File(keyFile) || !slices.Contains(t.Cluster.Signers, signer) {
+	if t.Settings.SigningKey != config.File(keyFile) || !slices.Contains(t.Settings.Signers, signer) {
 		err := editConfig(ctx, t, func(e *config.Edit) {
-			if was := setting.Texts(t.Cluster.Signers); !slices.Contains(was, string(signer)) {
+			if was := setting.Texts(t.Settings.Signers); !slices.Contains(was, string(signer)) {
 				e.SetList("signers", was, append(slices.Clone(was), string(signer)))
 			}
-			if t.Cluster.SigningKey != config.File(keyFile) {
+			if t.Settings.SigningKey != config.File(keyFile) {
 				e.SetText("signing_key_file", filepath.Base(keyFile))
 			}
 		})
@@ -63,11 +63,11 @@ func addSigner(ctx context.Context, t *wiring.Target) error {
 			return err
 		}
 	}
-	recordSigner(t.App, string(t.Cluster.IdentityFile), key)
+	recordSigner(t.App, string(t.Settings.IdentityFile), key)
 	if t.JSON() {
 		return t.PrintJSON(map[string]string{"signer": string(signer), "file": keyFile})
 	}
-	t.PrintNote("next: %s", message.QuoteCommand("requorum", "-c", t.Config.File, "backup", t.Cluster.Name))
+	t.PrintNote("next: %s", message.QuoteCommand("requorum", "-c", t.Config.File, "backup", t.Settings.Name))
 	fmt.Fprintln(t.Out, signer)
 	return nil
 }
@@ -75,10 +75,10 @@ func addSigner(ctx context.Context, t *wiring.Target) error {
 // signingKeyOrNew returns the configured signing key. If there is none, or its file is lost, it creates one beside the
 // configuration.
 func signingKeyOrNew(t *wiring.Target) (file string, key setup.SigningKey, err error) {
-	file = string(t.Cluster.SigningKey)
+	file = string(t.Settings.SigningKey)
 	if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) {
 		if key, err = setup.ReadSigningKey(file); err != nil {
-			return "", key, cli.Usage("%v; to replace that key, remove its file", err)
+			return "", key, message.Usage("%v; to replace that key, remove its file", err)
 		}
 		return file, key, nil
 	}
@@ -108,7 +108,7 @@ func recordSigner(a *cli.App, identity string, key setup.SigningKey) {
 // offerSigningKey asks whether an identity file without a signing key gets the key of this machine. The file records
 // either answer. Without a question, it prints the command for that.
 func offerSigningKey(ctx context.Context, t *wiring.Target, mayAsk bool) error {
-	cl, identity := t.Cluster, string(t.Cluster.IdentityFile)
+	cl, identity := t.Settings, string(t.Settings.IdentityFile)
 	record := setup.ReadSignerRecord(identity)
 	key, err := setup.ReadSigningKey(string(cl.SigningKey))
 	if canOffer := err == nil && slices.Contains(cl.Signers, key.Signer); !canOffer || !record.LacksKeyOf(cl.Signers...) {

@@ -29,7 +29,7 @@ func AskNameOrShow(ctx context.Context, t *Target, what string, show func() erro
 	}
 
 	for range tries {
-		question := fmt.Sprintf("Type the cluster's name, %q, to continue: ", t.Cluster.Name)
+		question := fmt.Sprintf("Type the cluster's name, %q, to continue: ", t.Settings.Name)
 		if show != nil {
 			question = fmt.Sprintf("To see %s first, type %q.\n%s", what, showWord, question)
 		}
@@ -38,7 +38,7 @@ func AskNameOrShow(ctx context.Context, t *Target, what string, show func() erro
 		switch {
 		case err != nil:
 			return false, err
-		case answer == t.Cluster.Name:
+		case answer == t.Settings.Name:
 			return true, nil
 		case answer == "", strings.EqualFold(answer, "n"), strings.EqualFold(answer, "no"):
 			return false, nil
@@ -63,8 +63,8 @@ func (t *Target) askable(plan restore.Plan) error {
 	if plan.Replace != nil {
 		what = "member " + plan.Replace.Member
 	}
-	return cli.NeedsYes("a %s changes %s of %s and must be confirmed: there is no terminal to ask on, so give --yes; "+
-		"--plan shows it", plan.Kind, what, t.Cluster.Name)
+	return message.NeedsYes("a %s changes %s of %s and must be confirmed: there is no terminal to ask on, so give --yes; "+
+		"--plan shows it", plan.Kind, what, t.Settings.Name)
 }
 
 // confirm shows the plan and asks whether to execute it.
@@ -77,7 +77,7 @@ func (t *Target) confirm(ctx context.Context, plan restore.Plan) (yes bool, err 
 		if nodes := plan.Gate[agent].Unreported; len(nodes) > 0 {
 			t.Reporter.Aside(func() {
 				message.SafeLinef(t.Prose(t.Err), "If you continue, you GIVE UP the rows that only %s has (%s), unless it "+
-					"answers when etcd is back.", cli.JoinOr(nodes), agent)
+					"answers when etcd is back.", message.JoinOr(nodes), agent)
 			})
 		}
 	}
@@ -95,7 +95,7 @@ func (t *Target) Narrate() {
 		out = t.Err
 	}
 	t.Summary = &restore.Summary{Reporter: t.Reporter, Out: t.Prose(out), Now: cli.Now(),
-		Undo: t.Mention("rollback", t.Cluster.Name), Shorten: t.Shorten, SeenUntil: QueueOf(t).SeenUntil}
+		Undo: t.Mention("rollback", t.Settings.Name), Shorten: t.Shorten, SeenUntil: t.Queue().SeenUntil}
 	t.Progress = t.Summary
 }
 

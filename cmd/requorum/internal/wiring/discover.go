@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
@@ -24,7 +24,7 @@ func AddDataDir(flags *pflag.FlagSet, dir *string) {
 // InspectCluster finds out how the cluster of the flags runs, or the one on this machine.
 func (env *Env) InspectCluster(ctx context.Context, f config.Flags, search setup.Search) (*setup.Cluster, error) {
 	found, err := setup.Inspect(ctx, f, setup.Options{
-		User: Username(), SudoUser: process.SudoUser(), Search: search,
+		User: cluster.Username(), SudoUser: process.SudoUser(), Search: search,
 		Announce: func(hosts []string) {
 			env.PrintNote("logging in by SSH on: %s", message.SafeLine(strings.Join(hosts, ", ")))
 		},
@@ -36,17 +36,17 @@ func (env *Env) InspectCluster(ctx context.Context, f config.Flags, search setup
 			return t.Dial()
 		},
 		Hosts: func(cfg *config.Config) (*ssh.Hosts, error) {
-			env.closeSSH()
-			o := env.sshOptions(cfg)
+			env.LogOut()
+			o := env.SSHOptions(cfg)
 			if o.LocalUser == "" {
 				o.Caller = "" // the search tries the logins itself, because it must record whose keys work
 			}
-			err := env.prepareHostsWith(cfg, o, env.Reporter)
+			err := env.PrepareHostsWith(cfg, o, env.Reporter)
 			return env.SSH, err
 		},
 	})
 	if errors.As(err, new(setup.ChoiceError)) {
-		return nil, cli.Usage("%w", err)
+		return nil, message.Usage("%w", err)
 	}
 	return found, err
 }

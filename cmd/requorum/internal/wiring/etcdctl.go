@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/message"
 )
 
 // This file reads the variables of etcdctl.
@@ -30,12 +31,12 @@ func (env *Env) ReadEtcdctl(f *SourceFlags, name string) error {
 	if err := f.splitUser(); err != nil {
 		return err
 	}
-	if !isLikeEtcdctl || f.Password != "" || f.passwordFile != "" {
+	if !isLikeEtcdctl || f.Password != "" || f.PasswordFile != "" {
 		return nil
 	}
 
 	if !cli.IsTerminal(env.In) {
-		return cli.Usage("user %s has no password: add --password-file, or set ETCDCTL_PASSWORD", f.Username)
+		return message.Usage("user %s has no password: add --password-file, or set ETCDCTL_PASSWORD", f.Username)
 	}
 	var err error
 	f.Password, err = env.AskSecret(env.Context(), "Password of "+f.Username+": ")
@@ -66,7 +67,7 @@ func (u *usedVariables) readUser(f *SourceFlags) {
 	if f.Username+f.Cert == "" {
 		u.read(&f.user, "USER")
 	}
-	if f.user != "" && !strings.Contains(f.user, ":") && f.passwordFile == "" {
+	if f.user != "" && !strings.Contains(f.user, ":") && f.PasswordFile == "" {
 		u.read(&f.Password, "PASSWORD")
 	}
 }
@@ -82,7 +83,7 @@ func (f *SourceFlags) splitUser() error {
 	switch {
 	case f.user == "":
 	case f.Username != "":
-		return cli.Usage("either --user or --username")
+		return message.Usage("either --user or --username")
 	case f.Password != "": // the name can contain a colon then
 		f.Username = f.user
 	default:

@@ -18,7 +18,7 @@ import (
 
 // lacksKey reports whether flags name no key, although all backups are known to be encrypted.
 func lacksKey(ctx context.Context, t *Target) bool {
-	if !t.UsesFlags() || t.Cluster.IdentityFile != "" {
+	if !t.UsesFlags() || t.Settings.IdentityFile != "" {
 		return false
 	}
 	repo, err := t.Repository(ctx)
@@ -62,9 +62,9 @@ func SuggestMissingKey(ctx context.Context, t *Target) {
 // findKeyFlag returns the flag for the key of the backups. Its value is a placeholder, unless the configuration of this
 // machine names a file that this user can read.
 func findKeyFlag(t *Target) (flag message.Flag, isKnown bool) {
-	configured := configuredHere(t)
-	if configured == nil || unix.Access(string(configured.Cluster.IdentityFile), unix.R_OK) != nil {
+	configured := t.ConfiguredHere()
+	if configured == nil || unix.Access(string(configured.Settings.IdentityFile), unix.R_OK) != nil {
 		return cli.KeyFlag, false
 	}
-	return message.Flag{Name: cli.KeyFlag.Name, Value: string(configured.Cluster.IdentityFile)}, true
+	return message.Flag{Name: cli.KeyFlag.Name, Value: string(configured.Settings.IdentityFile)}, true
 }

@@ -29,14 +29,14 @@ func RecoveredFile() string {
 
 // NamesConnection reports whether a flag describes a running etcd.
 func (f *SourceFlags) NamesConnection() bool {
-	return len(f.Endpoints) > 0 || f.hasTLS() || f.Username != "" || f.user != "" || len(f.Recipients) > 0
+	return len(f.Endpoints) > 0 || f.HasTLS() || f.Username != "" || f.user != "" || len(f.Recipients) > 0
 }
 
 // HasIdentity reports whether a flag names a key that decrypts.
-func (f *SourceFlags) HasIdentity() bool { return f.identity != "" }
+func (f *SourceFlags) HasIdentity() bool { return f.IdentityFile != "" }
 
 // HasKey reports whether a flag names a key that decrypts backups, or checks their signatures.
-func (f *SourceFlags) HasKey() bool { return f.HasIdentity() || len(f.signers) > 0 }
+func (f *SourceFlags) HasKey() bool { return f.HasIdentity() || len(f.Signers) > 0 }
 
 // StoredCluster returns the cluster with a name in the stores of the flags, without keys or a connection to etcd. An
 // empty name means their only cluster.
@@ -48,19 +48,20 @@ func (env *Env) StoredCluster(ctx context.Context, f *SourceFlags, name string) 
 		}
 	}
 
-	return env.ClusterFromFlags(&SourceFlags{Stores: f.Stores, Path: f.Path, spoolDir: f.spoolDir, tmpfs: f.tmpfs}, name)
+	return env.ClusterFromFlags(&SourceFlags{Stores: f.Stores, Path: f.Path, SpoolDir: f.SpoolDir,
+		AllowTmpfsSpool: f.AllowTmpfsSpool}, name)
 }
 
 // UseKeys gives a result of [Env.StoredCluster] the keys of the flags.
 func (f *SourceFlags) UseKeys(t *Target) error {
-	if f.identity != "" {
-		path, err := filepath.Abs(f.identity)
+	if f.IdentityFile != "" {
+		path, err := filepath.Abs(f.IdentityFile)
 		if err != nil {
 			return err
 		}
-		t.Cluster.IdentityFile = config.File(path)
+		t.Settings.IdentityFile = config.File(path)
 	}
-	return t.addSigners(f.signers, t.Cluster.IdentityFile)
+	return t.AddSigners(f.Signers, t.Settings.IdentityFile)
 }
 
 // RecoverConfig returns the newest configuration in the stores of a cluster by flags, adapted to the file to. It writes
@@ -87,7 +88,7 @@ func RecoverConfig(ctx context.Context, t *Target, to string) (setup.Recovered, 
 	}
 
 	return setup.Recovery{
-		Found: t.Config, Cluster: t.Cluster, Repository: repo, Identities: ids, IdentityFile: t.IdentityFile, To: to,
+		Found: t.Config, Cluster: t.Settings, Repository: repo, Identities: ids, IdentityFile: t.IdentityFile, To: to,
 		Username: username, Password: password, UsesFoundSpool: t.Flags.Changed("spool-dir"),
 		FindPoint: func(ctx context.Context, r history.Request) (*history.Finder, history.Point, error) {
 			return t.FindPointIn(ctx, repo, r)
@@ -110,11 +111,11 @@ func WarnOfOutdatedKey(a *cli.App, unsigned []catalog.Snapshot, to string) {
 // WarnOfUnusedKey warns if the flags name a signer that the cluster in the recovered configuration lacks.
 func (f *SourceFlags) WarnOfUnusedKey(a *cli.App, cl *config.Cluster, recovered string) {
 	var identity *archive.IdentityFile
-	if f.identity != "" {
-		identity, _ = archive.ReadIdentityFile(f.identity) // the configuration has its own
+	if f.IdentityFile != "" {
+		identity, _ = archive.ReadIdentityFile(f.IdentityFile) // the configuration has its own
 	}
 
-	signers, _ := config.ReadSigners(f.signers, identity)
+	signers, _ := config.ReadSigners(f.Signers, identity)
 	isUnknown := func(s config.Signer) bool { return !slices.Contains(cl.Signers, s) }
 	if slices.ContainsFunc(signers, isUnknown) {
 		a.PrintNote("warning: the given key names a further signer, and is not used, because %s was recovered with "+

@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/memory"
 )
@@ -29,11 +30,11 @@ func (f *SourceFlags) UseFile(t *Target) error {
 	}
 	path, isFile := strings.CutPrefix(f.file, "file:")
 	if !isFile {
-		return cli.Usage("--from %s: write file:PATH", f.file)
+		return message.Usage("--from %s: write file:PATH", f.file)
 	}
 	info, err := os.Stat(path)
 	if err != nil {
-		return cli.Usage("--from: %v", err)
+		return message.Usage("--from: %v", err)
 	}
 	t.File = history.FileSource(path, info.Size())
 	return nil
@@ -50,7 +51,7 @@ func (env *Env) TargetToRead(f *SourceFlags, name string) (*Target, error) {
 	}
 
 	t.Stores = map[string]storage.Store{}
-	for _, store := range t.Cluster.Stores {
+	for _, store := range t.Settings.Stores {
 		t.Stores[store] = memory.New(cli.Now)
 	}
 	return t, f.UseFile(t)

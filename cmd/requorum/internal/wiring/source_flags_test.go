@@ -45,7 +45,7 @@ func TestDefaultEndpoint(t *testing.T) {
 		isDefault      bool
 	}{
 		{want: "[http://127.0.0.1:2379]", isDefault: true},
-		{flags: SourceFlags{serverName: "etcd"}, want: "[https://127.0.0.1:2379]", isDefault: true},
+		{flags: SourceFlags{ServerName: "etcd"}, want: "[https://127.0.0.1:2379]", isDefault: true},
 		{flags: SourceFlags{NeedsNoEtcd: true}, want: "[]"},
 		{variable: "http://127.0.0.1:1", want: "[http://127.0.0.1:1]"},
 	} {
@@ -55,7 +55,7 @@ func TestDefaultEndpoint(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := fmt.Sprint(target.Cluster.Endpoints); got != c.want || target.HasDefaultEndpoint != c.isDefault {
+		if got := fmt.Sprint(target.Settings.Endpoints); got != c.want || target.HasDefaultEndpoint != c.isDefault {
 			t.Errorf("%+v: got %s, default %t", c, got, target.HasDefaultEndpoint)
 		}
 	}

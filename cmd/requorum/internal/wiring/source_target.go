@@ -2,14 +2,11 @@ package wiring
 
 import (
 	"cmp"
-	"context"
 	"strings"
 
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/config"
-	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setting"
-	"github.com/requorum/requorum/storage"
 )
 
 // This file decides whether flags or a configuration describe the cluster of a call.
@@ -43,7 +40,7 @@ func (env *Env) TargetOr(f *SourceFlags, name string) (*Target, error) {
 	if user != "" { // splitUser has emptied the flag, which suggested commands repeat
 		f.user, f.Username = f.Username, ""
 	}
-	env.UseFlags(t.Cluster.Name)
+	env.UseFlags(t.Settings.Name)
 	env.Sweep(ctx, t.Spool().Dir)
 	return t, nil
 }
@@ -51,7 +48,7 @@ func (env *Env) TargetOr(f *SourceFlags, name string) (*Target, error) {
 // refuseBoth returns an error if a call with --store also names a configuration.
 func (env *Env) refuseBoth() error {
 	if env.ConfigFile != "" {
-		return cli.Usage("either -c %s or --store: one of them describes the cluster", env.ConfigFile)
+		return message.Usage("either -c %s or --store: one of them describes the cluster", env.ConfigFile)
 	}
 	return nil
 }
@@ -68,7 +65,7 @@ func (env *Env) configuredTarget(f *SourceFlags, name string) (*Target, error) {
 	if f.Redirects() {
 		err = redirect(t, f)
 	}
-	return t, cmp.Or(err, f.Override(t))
+	return t, cmp.Or(err, f.Override(t.Cluster))
 }
 
 // redirect replaces the endpoints of a configured cluster, and keeps its TLS and its login.
@@ -76,10 +73,10 @@ func redirect(t *Target, f *SourceFlags) error {
 	if err := f.CompleteURLs(); err != nil {
 		return err
 	}
-	t.Cluster.Endpoints = make([]setting.URL, len(f.Endpoints))
+	t.Settings.Endpoints = make([]setting.URL, len(f.Endpoints))
 	for i, endpoint := range f.Endpoints {
-		if err := t.Cluster.Endpoints[i].UnmarshalText([]byte(endpoint)); err != nil {
-			return cli.Usage("--endpoints: %v", err)
+		if err := t.Settings.Endpoints[i].UnmarshalText([]byte(endpoint)); err != nil {
+			return message.Usage("--endpoints: %v", err)
 		}
 	}
 	return nil
@@ -93,22 +90,9 @@ func (f *SourceFlags) RefuseWithoutStore() error {
 	}
 
 	if key := config.KeyOfFlag(flag); key != "" {
-		return cli.Usage("%s needs --store; if you have a configuration file, set %s there instead", flag, key)
+		return message.Usage("%s needs --store; if you have a configuration file, set %s there instead", flag, key)
 	}
-	return cli.Usage("%s needs --store; if you have a configuration file, set it there instead", flag)
-}
-
-// Override applies the flags for the identity, the signers, the spool and plain text to a cluster of a configuration.
-func (f *SourceFlags) Override(t *Target) error {
-	if f.identity != "" {
-		t.Cluster.IdentityFile = config.File(f.identity)
-	}
-	if f.spoolDir != "" {
-		t.Config.SpoolDir = config.Path(f.spoolDir)
-	}
-	t.Cluster.Unencrypted = t.Cluster.Unencrypted || f.Unencrypted
-	t.Config.AllowTmpfsSpool = t.Config.AllowTmpfsSpool || f.tmpfs
-	return t.addSigners(f.signers, "")
+	return message.Usage("%s needs --store; if you have a configuration file, set it there instead", flag)
 }
 
 // ClusterFromFlags returns the cluster that the flags describe. An empty name means default.
@@ -122,31 +106,13 @@ func (env *Env) ClusterFromFlags(f *SourceFlags, name string) (*Target, error) {
 
 	mayMeanIdentity := f.Key != "" && f.Cert == "" && env.Flags.Lookup("identity-file") != nil
 	if mayMeanIdentity {
-		return nil, cli.Usage("--%s is the private key of --cert, which is missing; the key that decrypts backups is "+
+		return nil, message.Usage("--%s is the private key of --cert, which is missing; the key that decrypts backups is "+
 			"--identity-file", f.keyFlag)
 	}
 
-	// The etcd of this machine must not take the place of a cluster that a configuration names.
-	flags := f.ConfigFlags(name)
-	lacksEndpoints := f.connects() && !f.NeedsNoEtcd && len(f.Endpoints) == 0
-	isDefault := lacksEndpoints && env.ReadableConfig().Clusters[name] == nil
-	switch {
-	case isDefault && f.hasTLS():
-		flags.Endpoints = []string{"https://" + defaultEndpoint}
-	case isDefault:
-		flags.Endpoints = []string{"http://" + defaultEndpoint}
-	}
-
-	cfg, err := config.FromFlags(flags)
-	if err != nil {
-		return nil, err
-	}
-	t, err := env.TargetIn(cfg, name)
-	if err != nil {
-		return nil, err
-	}
-	t.urls, t.HasDefaultEndpoint = f.Stores, isDefault
-	return t, t.addSigners(f.signers, t.Cluster.IdentityFile)
+	f.MayUseLocalEtcd = f.connects() && !f.NeedsNoEtcd
+	c, err := env.OpenSource(f.Source, name)
+	return env.Bridge(c), err
 }
 
 // Targets returns the named cluster, or all of the configuration or of the stores.
@@ -166,39 +132,5 @@ func (env *Env) Targets(from *SourceFlags, args []string) ([]*Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all []*Target
-	stores := make(map[string]storage.Store)
-	for _, cl := range cfg.Sorted() {
-		all = append(all, &Target{Env: env, Config: cfg, Cluster: cl, Stores: stores})
-	}
-	return all, nil
-}
-
-// IsByFlags reports whether flags describe the cluster, and not a configuration file.
-func (t *Target) IsByFlags() bool { return t.urls != nil }
-
-// DetectCapture switches capture on for a cluster by flags, if captured changes reach its newest backup or follow it.
-// The stores are the only evidence, because only serve has a flag for it.
-func DetectCapture(ctx context.Context, t *Target) {
-	if !t.IsByFlags() {
-		return
-	}
-	repo, err := t.Repository(ctx)
-	if err != nil {
-		return // the command reports stores that fail
-	}
-	h := history.Load(ctx, repo)
-	newest, ok := h.Latest()
-	if !ok {
-		return
-	}
-
-	m, err := repo.Manifest(ctx, newest)
-	if err != nil || len(m.Config) > 0 { // a configuration can have any interval
-		return
-	}
-
-	if h.StoredChanges(ctx, newest.Revision-1).End(newest.Line, h.Snaps).Last >= newest.Revision {
-		t.Cluster.Capture = config.DefaultCapture
-	}
+	return env.bridgeAll(env.All(cfg)), nil
 }

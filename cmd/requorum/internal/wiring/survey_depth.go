@@ -15,9 +15,9 @@ func (env *Env) ChooseSurvey(command string) {
 		// These delete backups, or look for damage.
 	case "requorum check", "requorum list":
 		if dir, err := os.UserCacheDir(); err == nil {
-			env.cache = archive.NewPrivateCache(filepath.Join(dir, "requorum", "stores"))
+			env.Cache = archive.NewPrivateCache(filepath.Join(dir, "requorum", "stores"))
 		}
 	default:
-		env.usesInventory = true
+		env.UsesInventory = true
 	}
 }

@@ -9,15 +9,15 @@ import (
 // A command that deletes or verifies must read every manifest from its store.
 func TestChooseSurvey(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	type depth struct{ usesInventory, usesCache bool }
+	type depth struct{ UsesInventory, usesCache bool }
 	for command, want := range map[string]depth{
 		"expire": {}, "verify": {}, "config check": {}, "serve": {},
 		"check": {usesCache: true}, "list": {usesCache: true},
-		"backup": {usesInventory: true}, "get": {usesInventory: true}, "restore": {usesInventory: true},
+		"backup": {UsesInventory: true}, "get": {UsesInventory: true}, "restore": {UsesInventory: true},
 	} {
 		var env Env
 		env.ChooseSurvey("requorum " + command)
-		if got := (depth{env.usesInventory, env.cache != archive.PrivateCache{}}); got != want {
+		if got := (depth{env.UsesInventory, env.Cache != archive.PrivateCache{}}); got != want {
 			t.Errorf("%s: %+v, want %+v", command, got, want)
 		}
 	}

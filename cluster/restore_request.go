@@ -1,0 +1,148 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/internal/decide"
+	"github.com/requorum/requorum/internal/kube"
+	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore"
+)
+
+// A RestoreRequest has the flags of restore, rollback and replace-member.
+type RestoreRequest struct {
+	At, Before, From string
+	Resume           bool
+	TakeOver         string
+	Without          []string
+	Fenced, Gone     []string
+	ReplaceHealthy   string
+	OtherCluster     bool
+	SetPassword      bool
+	ControlPlane     kube.HostFlags
+	DiscardWrites    bool
+	WithoutHold      bool
+	TargetVersion    string
+	KeepLeased       []string
+	DropLeased       []string
+	AgentDeadline    time.Duration
+
+	scopeFlags
+	emptyFlags
+
+	// Askable returns an error if a plan must be confirmed, and no one can be asked. Confirm asks. Both can be nil.
+	Askable  func(restore.Plan) error
+	Confirm  func(context.Context, restore.Plan) (bool, error)
+	Progress restore.Progress // if it is not the reporter
+
+	As, Members string // the new cluster's name and the file with its members
+
+	// ChecksLaterWrites makes the plan look for the writes that later_writes.go is about.
+	ChecksLaterWrites bool
+
+	elsewhere *restore.Elsewhere
+	// onlyDiagnoses means that nothing is restored, so that agents are left out if their files cannot be used.
+	onlyDiagnoses bool
+}
+
+var serverVersion = regexp.MustCompile(`^\d+\.\d+\.\d+$`)
+
+// ValidateRestore returns an error if the cluster cannot be restored, or if flags are wrong. It asks no host or store.
+func (c *Cluster) ValidateRestore(f RestoreRequest) error {
+	if err := c.refuseWithoutMembers(); err != nil {
+		return err
+	}
+	if f.ReplaceHealthy != "" && f.ReplaceHealthy != c.Settings.Name {
+		return message.Usage("--replace-healthy %s: the cluster to restore is %s", f.ReplaceHealthy, c.Settings.Name)
+	}
+	for _, name := range f.Without {
+		if err := c.RefuseUnknownMember("--without "+name, name); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(c.validateSource(f), f.validateValues())
+}
+
+// validateSource returns an error if --from names nothing that the cluster has.
+func (c *Cluster) validateSource(f RestoreRequest) error {
+	kind, name, named := strings.Cut(f.From, ":")
+	switch {
+	case f.From == "" || f.From == "store":
+	case !named || name == "" || kind != "store" && kind != "survivor" && kind != "file":
+		return message.Usage("--from %s: expected store, store:NAME, survivor:MEMBER or file:PATH", f.From)
+	case f.elsewhere != nil: // the source belongs to another cluster
+	case kind == "survivor":
+		if err := c.RefuseUnknownMember("--from "+f.From, name); err != nil {
+			return err
+		}
+	case kind == "store" && !slices.Contains(c.Settings.Stores, name):
+		return message.Usage("--from %s: cluster %s has no store of that name; it has %s", f.From, c.Settings.Name,
+			strings.Join(c.Settings.Stores, ", "))
+	}
+	return nil
+}
+
+// validateValues returns an error for a value that is wrong for every cluster.
+func (f RestoreRequest) validateValues() error {
+	if f.TargetVersion != "" && !serverVersion.MatchString(f.TargetVersion) {
+		return message.Usage("--target-version %s: expected all three numbers, such as 3.5.35", f.TargetVersion)
+	}
+	return f.scopeFlags.validate()
+}
+
+// refuseWithoutMembers returns an error if the configuration does not have the members of the cluster.
+func (c *Cluster) refuseWithoutMembers() error {
+	if d := c.Settings.Distribution; d != "" {
+		return d.Refusal(c.Settings.Name)
+	}
+	if c.Restorable() || c.NoPods != nil {
+		return c.NoPods
+	}
+	return c.RefuseWithoutHosts()
+}
+
+// RefuseWithoutHosts returns the error for a cluster without members. It offers the restore that needs no hosts.
+func (c *Cluster) RefuseWithoutHosts() error {
+	restore := message.Run("restore", c.Settings.Name)
+	if c.IsByFlags() {
+		return RefuseWithoutDataDir(restore)
+	}
+
+	offer := message.Of(decide.OfferDataDir(restore), decide.OfferInit(c.Settings.Name))
+	if IsRepairedOnNode(c.Settings) {
+		offer = message.Of(decide.OfferNodeRepair(c.Settings.Name))
+	}
+	return &message.Error{
+		Err: message.Usage("cluster %s has no members in the configuration, so requorum has no way to its hosts",
+			c.Settings.Name),
+		Offer: offer,
+	}
+}
+
+// RefuseWithoutDataDir returns the error for a restore without a configuration, and offers it with --data-dir.
+func RefuseWithoutDataDir(restore message.Choice) error {
+	return &message.Error{
+		Err:   message.Usage("--data-dir is missing: without a configuration, restore only writes a data dir"),
+		Offer: message.Of(decide.OfferDataDir(restore)),
+	}
+}
+
+// RefuseUnknownMember returns an error if the cluster has no member with that name. arg is the flag or argument.
+func (c *Cluster) RefuseUnknownMember(arg, name string) error {
+	if err := c.refuseWithoutMembers(); err != nil {
+		return err
+	}
+	var names []string
+	for _, m := range c.Settings.Members {
+		names = append(names, m.Name)
+	}
+	if !slices.Contains(names, name) {
+		return message.Usage("%s: cluster %s has no such member; it has %s", arg, c.Settings.Name, strings.Join(names, ", "))
+	}
+	return nil
+}

@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster/names"
+	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// This file is about the names in a store.
+
+// OpenPlace opens the stores of c.
+func (c *Cluster) OpenPlace(ctx context.Context) (names.Place, error) {
+	o, err := c.RepositoryOptions(ctx)
+	return names.Place{Stores: o.Stores, Path: c.Settings.Path}, err
+}
+
+// ListWriterChoices returns the names among which a writer without a name must choose. The result is empty if the
+// writer can take its usual name.
+func (c *Cluster) ListWriterChoices(ctx context.Context) ([]names.StoredName, error) {
+	place, err := c.OpenPlace(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return place.ListChoices(ctx), nil
+}
+
+// RefuseNameless returns the refusal of a writer that must choose among these names, or a new one. as returns the
+// present call with a name.
+func RefuseNameless(stored []names.StoredName, as func(name string, more ...message.Flag) message.Choice) error {
+	var choices []message.Choice
+	for _, n := range stored {
+		name, flags := ArgumentsFor(n.Path)
+		choices = append(choices, as(name, flags...).OnlyIf("this etcd is "+n.Path).
+			Noting("continues that cluster: "+n.Describe(time.Now())))
+	}
+	choices = append(choices, as("NEW_NAME").OnlyIf("this etcd is new in the store"))
+	return agents.Refusal{
+		What: "no cluster is named, and the store has backups of " + catalog.Count(len(stored), "cluster") + " already",
+		Risk: "under a second name, a restore of this etcd can miss its newest writes",
+	}.Offering(choices...)
+}
+
+// ErrAdopted means that a configuration has adopted the backups of a job by flags. The job continues, because it may be
+// the only one that runs, but it deletes nothing.
+var ErrAdopted = errors.New("a configuration now keeps these backups, so this job deletes none; stop it once the " +
+	"service of that configuration runs")
+
+// RefuseUnlessAdopted is [RefuseConfigured], but returns [ErrAdopted] if flags have taken the oldest backup.
+func (c *Cluster) RefuseUnlessAdopted(ctx context.Context, repo *repository.Repository,
+	owner *backup.RetentionOwner) error {
+	refusal := c.RefuseConfigured(ctx, repo, owner)
+	if !errors.As(refusal, new(agents.Refusal)) {
+		return refusal
+	}
+
+	h := history.Load(ctx, repo)
+	backups, err := h.Snaps, h.SnapsErr
+	i := slices.IndexFunc(backups, func(b catalog.Snapshot) bool { return !b.Imported })
+	if i < 0 && err == nil {
+		return refusal
+	}
+	var oldest catalog.Manifest
+	if err == nil {
+		oldest, err = repo.Manifest(ctx, backups[i])
+	}
+
+	switch {
+	case err != nil:
+		return fmt.Errorf("whether a configuration has adopted the backups of %s is unknown: %w", c.Settings.Name, err)
+	case oldest.IsFromConfiguration():
+		return refusal
+	}
+	return ErrAdopted
+}
