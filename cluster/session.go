@@ -53,9 +53,9 @@ type CommandLine interface {
 
 // A Session has what the clusters of one command or Go program share: the operator, and the connections to hosts.
 type Session struct {
-	Operator    Operator
-	CommandLine CommandLine
-	Version     string // of this program, for records
+	Operator        Operator
+	CommandLine     CommandLine
+	Version, Commit string // of this program, for records
 
 	Resumes       bool // the command may resume an unfinished run, so Sweep leaves its database
 	AllowUnsigned bool // also use backups and changes without a valid signature

@@ -176,17 +176,18 @@ func (c *Cluster) DetectCapture(ctx context.Context) {
 	if !c.IsByFlags() {
 		return
 	}
-	repo, err := c.Repository(ctx)
-	if err != nil {
-		return // the command reports stores that fail
+	if repo, err := c.Repository(ctx); err == nil { // else the caller's next request reports it
+		c.detectCapture(ctx, history.Load(ctx, repo))
 	}
-	h := history.Load(ctx, repo)
+}
+
+func (c *Cluster) detectCapture(ctx context.Context, h *history.History) {
 	newest, ok := h.Latest()
 	if !ok {
 		return
 	}
 
-	m, err := repo.Manifest(ctx, newest)
+	m, err := h.Backups.Manifest(ctx, newest)
 	if err != nil || len(m.Config) > 0 { // a configuration can have any interval
 		return
 	}

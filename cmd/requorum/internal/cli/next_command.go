@@ -44,7 +44,7 @@ func (a *App) offerAfter(err error) *message.Offer {
 func (a *App) choicesAfter(err error) []message.Choice {
 	locked, _ := errors.AsType[*restore.LockedError](err)
 	stopped, _ := errors.AsType[*restore.Stopped](err)
-	offers := findOffers(err)
+	offers := cluster.FindOffers(err)
 	switch {
 	case locked != nil && locked.Dead && a.Flags.Lookup("take-over") != nil:
 		takeOver := message.Repeat(message.Flag{Name: "--take-over", Value: locked.Lock.Run})
@@ -56,7 +56,7 @@ func (a *App) choicesAfter(err error) []message.Choice {
 	case errors.As(err, new(message.UnconfirmedError)):
 		return []message.Choice{message.Repeat(message.Switch("--yes"))}
 	case len(offers) > 0:
-		if _, rest := agents.SplitRefusals(err); rest != nil && len(findOffers(rest)) == 0 {
+		if _, rest := agents.SplitRefusals(err); rest != nil && len(cluster.FindOffers(rest)) == 0 {
 			offers = append(offers, message.Of(message.After("resolve the other error above")))
 		}
 		return message.Combine(offers...)
@@ -73,7 +73,7 @@ func (a *App) choicesByKind(err error) []message.Choice {
 	ofStore, isOfStore := errors.AsType[*storage.Error](err)
 	isPartlyDone := ExitCode(err, 0) == exitcode.Partly && !errors.As(err, new(checkError)) // check has codes of its own
 	switch {
-	case adviceFor(err) != "":
+	case cluster.AdviceFor(err) != "":
 		return nil
 	case errors.Is(err, restore.ErrAgents):
 		return []message.Choice{message.Run("check").After("do not restore again; repair what is marked NO")}
@@ -105,26 +105,6 @@ func (a *App) offerFile() message.Choice {
 		choice.Command.Line = a.Repeat(choice.Command.Flags, "at", "before")
 	}
 	return choice
-}
-
-// findOffers returns the offers of all errors in the tree of err.
-func findOffers(err error) (offers []*message.Offer) {
-	switch e := any(err).(type) { // not errors.As, which finds only the first
-	case agents.Refusal:
-		offers = append(offers, cmp.Or(e.Offer, message.Of(message.After(e.Flag))))
-	case *message.Error:
-		if e.Offer != nil {
-			offers = append(offers, e.Offer)
-		}
-		offers = append(offers, findOffers(e.Err)...)
-	case interface{ Unwrap() error }:
-		offers = findOffers(e.Unwrap())
-	case interface{ Unwrap() []error }:
-		for _, part := range e.Unwrap() {
-			offers = append(offers, findOffers(part)...)
-		}
-	}
-	return offers
 }
 
 // Spell returns a command as it is typed, with the configuration and the cluster of this call.

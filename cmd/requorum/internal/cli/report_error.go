@@ -17,7 +17,6 @@ import (
 	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/config"
-	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
@@ -51,7 +50,7 @@ func (a *App) report(ctx context.Context, err error) {
 	case rest != nil:
 		fmt.Fprintf(a.Prose(a.Err), "requorum: %s\n", a.describeError(rest, a.offerAfter(err)))
 	}
-	isCombined := len(slices.Compact(findOffers(err))) > 1
+	isCombined := len(slices.Compact(cluster.FindOffers(err))) > 1
 	for _, r := range refusals {
 		fmt.Fprintf(a.Prose(a.Err), "requorum: refused: %s\n  risk:   %s\n", r.What, r.Risk)
 		if a.IsDetailed() || isCombined { // the commands below do not show every combination
@@ -64,15 +63,15 @@ func (a *App) report(ctx context.Context, err error) {
 		first, _, _ := strings.Cut(err.Error(), "\n")
 		fmt.Fprintf(a.Out, "UNKNOWN: %s\n", first)
 	}
-	if text := adviceFor(err); text != "" {
+	if text := cluster.AdviceFor(err); text != "" {
 		fmt.Fprintf(a.Prose(a.Err), "  %s\n", text)
 	}
 	offer := a.printOffer(err)
 	if a.JSON() {
-		fields := map[string]any{"what": err.Error(), "where": whereOf(err), "advice": AdviceIn(err),
+		fields := map[string]any{"what": err.Error(), "where": whereOf(err), "advice": cluster.AdviceIn(err),
 			"code": ExitCode(err, s.Signal)}
 		if offer != nil {
-			fields["advice"], fields["choices"] = cmp.Or(AdviceIn(err), offer.Sentence()), offer
+			fields["advice"], fields["choices"] = cmp.Or(cluster.AdviceIn(err), offer.Sentence()), offer
 		}
 		if rules := rulesOf(refusals); len(rules) > 0 {
 			fields["rules"] = rules
@@ -159,57 +158,6 @@ func whereOf(err error) string {
 		return store.Store
 	}
 	return ""
-}
-
-// AdviceIn returns the advice for the JSON of an error: that of adviceFor, or else that of the error.
-func AdviceIn(err error) string {
-	if text := adviceFor(err); text != "" {
-		return text
-	}
-	var flags []string
-	refusals, _ := agents.SplitRefusals(err)
-	for _, r := range refusals {
-		flags = append(flags, r.Flag)
-	}
-	var stopped *restore.Stopped
-	var problems config.Problems
-	var member *etcd.Error
-	var store *storage.Error
-	switch {
-	case len(flags) > 0:
-		return strings.Join(slices.Compact(flags), " ")
-	case errors.As(err, &stopped) && len(stopped.Next) > 0:
-		return strings.Join(stopped.Next, "; or ")
-	case errors.As(err, &problems) && len(problems) > 0:
-		return problems[0].Advice
-	case errors.As(err, &member):
-		return member.Advice
-	case errors.As(err, &store):
-		return store.Advice
-	}
-	return ""
-}
-
-// adviceFor returns advice that has no command, and that the error itself does not know.
-func adviceFor(err error) string {
-	switch {
-	case errors.Is(err, context.Canceled), errors.Is(err, ErrReported), errors.Is(err, restore.ErrNothingToRollBack):
-		return ""
-	case errors.Is(err, restore.ErrDeclined):
-		return "nothing was changed; to continue, the name of the cluster must be typed as in the configuration"
-	case errors.Is(err, cluster.ErrNoKeyFile):
-		return "put your copy of the key at that path, or give --identity-file FILE"
-	case errors.Is(err, archive.ErrCannotDecrypt) && !offersKey(err):
-		return "give the key that fits as identity_file in the configuration, or as --identity-file FILE"
-	}
-	return ""
-}
-
-// offersKey reports whether an error has a command with [KeyFlag], whatever its value.
-func offersKey(err error) bool {
-	isKey := func(f message.Flag) bool { return f.Name == KeyFlag.Name }
-	hasKey := func(c message.Choice) bool { return slices.ContainsFunc(c.Command.Flags, isKey) }
-	return slices.ContainsFunc(message.Combine(findOffers(err)...), hasKey)
 }
 
 // isBrokenPipe reports whether an error means that the reader of stdout has ended, as with | head.

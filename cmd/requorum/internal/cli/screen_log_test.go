@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/requorum/requorum/internal/progress"
 )
 
 func TestScreenLogHasTheSameLinesAtEachLevel(t *testing.T) {
@@ -17,7 +19,7 @@ func TestScreenLogHasTheSameLinesAtEachLevel(t *testing.T) {
 		var screen strings.Builder
 		log := newLineLog(&screen, level, formatForScreen).With("cluster", "dcs", "run", "r1")
 
-		(&StageLog{Log: log}).Start("upload", 0)
+		(&progress.StageLog{Log: log}).Start("upload", 0)
 		log.Info("stored backup b1", "backup", "b1", "error", nil)
 		log.Error("the backup has failed", "outcome", "failed", "store", "main", "error", errors.New("a:\n  b"))
 

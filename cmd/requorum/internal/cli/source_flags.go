@@ -84,9 +84,6 @@ func (a *App) UseFlags(cluster string) {
 	visit(a.root)
 }
 
-// KeyFlag stands for the key of the backups in a suggested command.
-var KeyFlag = message.Flag{Name: "--identity-file", Value: "FILE"}
-
 // SuggestKey adds the flag for the key to the restores that are suggested from now on. It must follow UseFlags.
 func (a *App) SuggestKey(key message.Flag) {
 	a.inherited["restore"] = append(a.inherited["restore"], key)

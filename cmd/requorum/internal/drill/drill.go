@@ -2,7 +2,6 @@
 package drill
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,11 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/check"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
@@ -94,44 +94,31 @@ func runDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, na
 	if err != nil {
 		return err
 	}
-	if err := checkDrillable(t); err != nil {
-		return err
-	}
-	if err := checkStoredByFlags(ctx, t, f); err != nil {
-		return err
-	}
-	t.DetectCapture(ctx)
+	c := t.Cluster
 
-	if t.Progress = t.Reporter; !t.Quiet {
-		t.Progress = restore.DrillSummary{Summary: &restore.Summary{Reporter: t.Reporter, Out: t.Prose(t.Err)}}
+	r := cluster.DrillRequest{At: f.at, LostAt: lostAt, Compare: f.compare, Plan: f.dryRun,
+		Checks: check.ForDrill{Cluster: c}, Progress: env.Reporter}
+	if !env.Quiet {
+		r.Progress = restore.DrillSummary{Summary: &restore.Summary{Reporter: env.Reporter, Out: env.Prose(env.Err)}}
 	}
-	if f.live && t.Settings.CannotSign() && !t.AllowUnsigned {
-		return message.Usage("--live restores a backup of its own, which this machine cannot sign: give %s", archive.UnsignedFlag)
-	}
-	if f.live {
-		return drillLive(ctx, t, f)
-	}
-	t.Reporter.EnterSandbox()
-	o, err := drillOptions(ctx, t, f, "command", "")
-	if err != nil {
-		return err
-	}
-	o.LostAt = lostAt
-	if f.dryRun {
-		report, err := drills.Plan(ctx, o)
-		if err != nil {
-			return err
+
+	var report drills.Report
+	switch {
+	case f.live && f.dryRun:
+		return showPlannedLive(ctx, env, c)
+	case f.live:
+		report, err = c.LiveDrill(ctx, r, liveOperator{t: t, confirmed: f.confirm})
+	default:
+		env.Reporter.EnterSandbox()
+		if report, err = c.Drill(ctx, r); f.dryRun && err == nil {
+			return showPlannedDrill(env, c, report)
 		}
-		return showPlannedDrill(t, report)
 	}
-	if err := t.Spool().Ready(0); err != nil {
+	env.Reporter.Close()
+	if f.dryRun {
 		return err
 	}
-	warnOfOtherClusters(ctx, t)
-	o.Progress = t.Progress
-	report, err := drills.Run(ctx, o)
-	t.Reporter.Close()
-	return finishDrill(t, report, err, f.page)
+	return finishDrill(env, c, report, err, f.page)
 }
 
 // parseLoss parses the value of --lost-at, and reports how it understood a time without a zone. "" means the zero time.
@@ -150,66 +137,25 @@ func parseLoss(a *cli.App, text string) (time.Time, error) {
 	return at, nil
 }
 
-// checkDrillable returns an error if no drill of the cluster can succeed.
-func checkDrillable(t *wiring.Target) error {
-	if len(t.Settings.Recipients) > 0 && t.Settings.IdentityFile == "" {
-		return message.Usage("cluster %s: a drill cannot read the encrypted backups, because there is no identity_file: "+
-			"add it, or run the drill on a machine that has the key", t.Settings.Name)
-	}
-	return nil
-}
-
-// checkStoredByFlags returns an error if flags name no backups, or lack their key. A mistake on the command line must
-// not store the report of a failed drill.
-func checkStoredByFlags(ctx context.Context, t *wiring.Target, f drillFlags) error {
-	if !t.IsByFlags() {
-		return nil
-	}
-	repo, err := t.Repository(ctx)
-	if err != nil {
-		return err
-	}
-
-	h := history.Load(ctx, repo)
-	if len(h.Snaps) == 0 {
-		missing := fmt.Errorf("%w: there is no backup of %s", catalog.ErrNothingToRestore, t.Settings.Name)
-		return t.AddOtherClusters(ctx, cmp.Or(h.SnapsErr, missing))
-	}
-
-	chosen, _, err := h.Find(cmp.Or(f.at, "latest"), cli.Now())
-	if err != nil || !chosen.Encrypted {
-		return nil // the drill finds states that are no backup
-	}
-	ids, err := t.Identities()
-	if err != nil {
-		return err
-	}
-	m, err := repo.Manifest(ctx, chosen)
-	if isWrongKey := err == nil && !archive.IdentitiesFit(ids, m.Recipients); len(ids) == 0 || isWrongKey {
-		return fmt.Errorf("%w: the key of backup %s was not given", archive.ErrCannotDecrypt, chosen.ID)
-	}
-	return nil
-}
-
 // showPlannedDrill shows what a drill would do.
-func showPlannedDrill(t *wiring.Target, r drills.Report) error {
-	if t.JSON() {
-		return t.PrintJSON(r)
+func showPlannedDrill(env *wiring.Env, c *cluster.Cluster, r drills.Report) error {
+	if env.JSON() {
+		return env.PrintJSON(r)
 	}
-	fmt.Fprintf(t.Out, "would restore backup %s of %s (revision %d, %s, %s) in a sandbox below %s: etcd %s, %s\n",
+	fmt.Fprintf(env.Out, "would restore backup %s of %s (revision %d, %s, %s) in a sandbox below %s: etcd %s, %s\n",
 		r.Source.ID, r.Source.Time.Format(time.RFC3339), r.Source.Revision, restore.FormatKeys(r.Source.Keys),
-		catalog.Size(r.Source.Bytes), t.Config.SpoolDir, r.Versions.Etcd, r.Settings.Program)
+		catalog.Size(r.Source.Bytes), c.Config.SpoolDir, r.Versions.Etcd, r.Settings.Program)
 	for _, s := range r.Steps {
 		for _, e := range s.Evidence {
-			t.PrintNote("  %s", e)
+			env.PrintNote("  %s", e)
 		}
 	}
 	return nil
 }
 
 // finishDrill shows the report of a drill, also if the drill failed, and returns the exit code as an error.
-func finishDrill(t *wiring.Target, r drills.Report, err error, page string) error {
-	if r.Ended.IsZero() { // interrupted
+func finishDrill(env *wiring.Env, c *cluster.Cluster, r drills.Report, err error, page string) error {
+	if r.Ended.IsZero() { // refused or interrupted
 		return err
 	}
 	var others error // that the report does not contain
@@ -231,39 +177,17 @@ func finishDrill(t *wiring.Target, r drills.Report, err error, page string) erro
 		code = exitcode.Partly
 	}
 	if err != nil { // before the report, which ends with the result
-		t.PrintError(err)
+		env.PrintError(err)
 	}
-	if t.JSON() {
-		if printErr := t.PrintJSON(r); printErr != nil {
+	if env.JSON() {
+		if printErr := env.PrintJSON(r); printErr != nil {
 			return printErr
 		}
 	} else {
-		showDrill(t, r)
+		showDrill(env, c, r)
 	}
 	if code == exitcode.OK {
 		return nil
 	}
 	return cli.CodeError{Code: code}
-}
-
-// etcdTimeout limits how long a drill waits for the running cluster, because the drill does not need it.
-const etcdTimeout = 5 * time.Second
-
-// warnOfOtherClusters warns before a drill if the newest backup may be of another cluster than the running one.
-func warnOfOtherClusters(ctx context.Context, t *wiring.Target) {
-	if t.HasDefaultEndpoint { // no one has said that the cluster runs on this machine
-		return
-	}
-
-	repo, err := t.Repository(ctx)
-	if err != nil {
-		return // the drill reports it
-	}
-	h := history.Load(ctx, repo)
-
-	ctx, cancel := context.WithTimeout(ctx, etcdTimeout)
-	defer cancel()
-	for _, f := range t.Configured().CompareRunning(ctx, h) {
-		t.PrintNote("warning: %s", f.What)
-	}
 }

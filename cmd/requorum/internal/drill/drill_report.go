@@ -29,7 +29,8 @@ const fetchStep = "fetch"
 // drillWriter writes the report of a drill for a person.
 type drillWriter struct {
 	drills.Report
-	of *wiring.Target
+	env     *wiring.Env
+	cluster *cluster.Cluster
 }
 
 // describeOutcome returns what a drill has proven, and what it has not.
@@ -55,11 +56,11 @@ func describeOutcome(r drills.Report) string {
 }
 
 // showDrill prints the report of a drill.
-func showDrill(t *wiring.Target, r drills.Report) {
-	w := drillWriter{r, t}
+func showDrill(env *wiring.Env, c *cluster.Cluster, r drills.Report) {
+	w := drillWriter{r, env, c}
 	verdict := describeOutcome(r)
-	lacksHosts := !t.IsByFlags() && !t.Restorable() && t.Settings.Distribution == "" && t.Settings.StatefulSet == nil
-	if lacksHosts && r.Outcome.Restored() && !cluster.IsRepairedOnNode(t.Settings) { // its readiness names the command
+	lacksHosts := !c.IsByFlags() && !c.Restorable() && c.Settings.Distribution == "" && c.Settings.StatefulSet == nil
+	if lacksHosts && r.Outcome.Restored() && !cluster.IsRepairedOnNode(c.Settings) { // its readiness names the command
 		verdict += ", but without hosts: the members must be restored by a command on each"
 	}
 	if asked, _ := history.ParseRef(r.Source.Asked, r.Started.Local()); !asked.Moment.IsZero() {
@@ -73,7 +74,7 @@ func showDrill(t *wiring.Target, r drills.Report) {
 	}
 	w.summary()
 	if r.Quorum == decide.QuorumNo {
-		w.line("  etcd      is down, and a drill does not repair it: %s", t.Mention("repair", r.Cluster))
+		w.line("  etcd      is down, and a drill does not repair it: %s", env.Mention("repair", r.Cluster))
 	}
 	w.cause()
 	w.losses()
@@ -87,7 +88,7 @@ func showDrill(t *wiring.Target, r drills.Report) {
 	w.objectives()
 	w.readiness()
 	for _, n := range r.Notes {
-		w.line("  note      %s", t.Shorten(progress.FailureNote{Text: n, Err: r.Quoted}))
+		w.line("  note      %s", env.Shorten(progress.FailureNote{Text: n, Err: r.Quoted}))
 	}
 	w.files()
 	w.line("Drill of %s: %s", r.Cluster, verdict)
@@ -100,14 +101,14 @@ func (w drillWriter) cause() {
 		return
 	}
 	w.line("  failed    step %q (exit code %d)", message.StepTitle(f.Step), f.Code)
-	w.line("  found     %s", w.of.Shorten(progress.FailureNote{Text: f.Found, Err: w.Quoted}))
+	w.line("  found     %s", w.env.Shorten(progress.FailureNote{Text: f.Found, Err: w.Quoted}))
 	w.line("  expected  %s", f.Expected)
 	w.line("  try       %s", f.Try)
 }
 
 // readiness writes whether a restore would work. Without -v, it writes only what adds to the result of the drill.
 func (w drillWriter) readiness() {
-	r, t := w.Readiness, w.of
+	r, env := w.Readiness, w.env
 	if r == nil {
 		return
 	}
@@ -117,8 +118,8 @@ func (w drillWriter) readiness() {
 	failsElsewhere := slices.ContainsFunc(r.Parts, func(p diagnosis.ReadinessPart) bool {
 		return p.Subject != diagnosis.SubjectData && p.State == diagnosis.ReadinessFailed
 	})
-	if repeatsCause := isUnread && !failsElsewhere; !repeatsCause || t.IsDetailed() {
-		wiring.PrintReadiness(t, r, false)
+	if repeatsCause := isUnread && !failsElsewhere; !repeatsCause || env.IsDetailed() {
+		wiring.PrintReadiness(env.Bridge(w.cluster), r, false)
 	}
 }
 
@@ -133,7 +134,7 @@ func (w drillWriter) summary() {
 		source += " and " + catalog.Count(n, "later revision")
 	}
 	w.line("Drill of %s%s", w.Cluster, source)
-	if w.of.IsDetailed() {
+	if w.env.IsDetailed() {
 		w.steps()
 	}
 	where := "in a sandbox"
@@ -160,7 +161,7 @@ func (w drillWriter) summary() {
 func (w drillWriter) agents() {
 	fine := map[string]int{}
 	for _, v := range w.Agents {
-		if v.OK && len(w.Agents) > cli.FewVerdicts && !w.of.IsDetailed() {
+		if v.OK && len(w.Agents) > cli.FewVerdicts && !w.env.IsDetailed() {
 			fine[v.Verdict]++
 			continue
 		}
@@ -172,7 +173,7 @@ func (w drillWriter) agents() {
 }
 
 func (w drillWriter) line(format string, args ...any) {
-	message.SafeLinef(w.of.Prose(w.of.Out), format, args...)
+	message.SafeLinef(w.env.Prose(w.env.Out), format, args...)
 }
 
 func (w drillWriter) steps() {
@@ -219,7 +220,7 @@ func (w drillWriter) objectives() {
 		if o.Name == "rto" && w.RTOBasis != "" {
 			w.line("    covers %s", w.RTOBasis)
 			hasLastRestore := w.LastRestore != nil && w.LastRestore.Run != ""
-			if hasLastRestore || w.of.IsDetailed() {
+			if hasLastRestore || w.env.IsDetailed() {
 				w.line("    %s", w.LastRestore.Text())
 			}
 		}
@@ -229,14 +230,14 @@ func (w drillWriter) objectives() {
 // files writes where the report is stored, and the commands that continue from here.
 func (w drillWriter) files() {
 	if w.Kind == drills.Live && w.Restore != nil {
-		w.line("  rollback  %s rollback %s %s", w.of.Command(), w.Cluster, w.Restore.Run)
+		w.line("  rollback  %s rollback %s %s", w.cluster.Command(), w.Cluster, w.Restore.Run)
 	}
 	signed := "not signed"
 	if w.SignedBy != "" {
 		signed = "signed"
 	}
-	if w.of.IsDetailed() {
-		w.line("  report    %s/%s, %s", w.of.Settings.Path, w.Report.Report, signed)
+	if w.env.IsDetailed() {
+		w.line("  report    %s/%s, %s", w.cluster.Settings.Path, w.Report.Report, signed)
 	}
-	w.line("  page      %s", w.of.Mention("drills show", w.ID, "--html", "FILE"))
+	w.line("  page      %s", w.env.Mention("drills show", w.ID, "--html", "FILE"))
 }

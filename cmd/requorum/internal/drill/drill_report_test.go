@@ -14,8 +14,8 @@ import (
 	"github.com/requorum/requorum/drills"
 )
 
-func printingTo(out io.Writer) *wiring.Target {
-	return &wiring.Target{Env: &wiring.Env{App: &cli.App{Out: out}}, Cluster: &cluster.Cluster{Settings: &config.Cluster{}}}
+func showTo(out io.Writer, r drills.Report) {
+	showDrill(&wiring.Env{App: &cli.App{Out: out}}, &cluster.Cluster{Settings: &config.Cluster{}}, r)
 }
 
 func TestDrillIsShownInPlainWords(t *testing.T) {
@@ -27,7 +27,7 @@ func TestDrillIsShownInPlainWords(t *testing.T) {
 	}
 	var out strings.Builder
 	out.Write(regexp.MustCompile(`(?s)<style.*</style>|<.*?>`).ReplaceAll(page, []byte(" ")))
-	showDrill(printingTo(&out), r)
+	showTo(&out, r)
 	private := regexp.MustCompile(`(?i)\b(probe|verdict|proof|gate|exchange|predict)s?\b.*`)
 	if found := private.FindAllString(out.String(), -1); found != nil {
 		t.Errorf("words that are not explained: %q", found)
@@ -40,7 +40,7 @@ func TestLongObjectivesAreNotInSeconds(t *testing.T) {
 		{Name: "drill_age", Asked: 8_640_000, Measured: 8_726_400, Judged: true},
 		{Name: "rto", Asked: 300, Measured: 2.5, Judged: true, Met: true},
 	}}
-	showDrill(printingTo(&out), r)
+	showTo(&out, r)
 	for _, want := range []string{"101d, MISSED (objective: 100d)", "2.5 s, met (objective: 5m)"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is not in\n%s", want, out.String())
@@ -50,7 +50,7 @@ func TestLongObjectivesAreNotInSeconds(t *testing.T) {
 
 func TestPartlyDoneIsNoMissedObjective(t *testing.T) {
 	var out strings.Builder
-	showDrill(printingTo(&out), drills.Report{Outcome: drills.Missed, Failure: &drills.Failure{Step: "finish"}})
+	showTo(&out, drills.Report{Outcome: drills.Missed, Failure: &drills.Failure{Step: "finish"}})
 	if !strings.Contains(out.String(), "restore proven, ONLY PARTLY DONE") {
 		t.Errorf("the result is wrong:\n%s", out.String())
 	}

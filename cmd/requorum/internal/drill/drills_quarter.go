@@ -15,7 +15,6 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -67,9 +66,7 @@ func drillsOfQuarter(ctx context.Context, env *wiring.Env, from *wiring.SourceFl
 		past, err := drills.Trend(ctx, repo, 0)
 		storeErr = errors.Join(storeErr, err)
 		quarter.Add(t.Settings.Name, past, err)
-		h := history.Load(ctx, repo) // the drills have the error
-		last, _ := check.TargetOf(t.Cluster).LastReadiness(ctx, check.TargetOf(t.Cluster).Glance(ctx, repo, h))
-		quarter.AddReadiness(last)
+		quarter.AddReadiness(check.CurrentReadiness(ctx, t.Cluster, repo))
 		keyFile = cmp.Or(keyFile, string(t.Settings.DrillSigning))
 	}
 	partly := env.WarnUnread(storeErr)

@@ -101,7 +101,7 @@ func showStoredDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFl
 	if f := report.Failure; f != nil && !message.IsOwnCommand(f.Try) { // any writer of the store can have changed it
 		f.Try = message.QuoteCommand(f.Try)
 	}
-	showDrill(d.of, report)
+	showDrill(env, d.of.Cluster, report)
 	return nil
 }
 

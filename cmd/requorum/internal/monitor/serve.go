@@ -17,12 +17,12 @@ import (
 	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/backups"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/cmd/requorum/internal/drill"
 	"github.com/requorum/requorum/cmd/requorum/internal/restore"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/repair/defrag"
 	"github.com/requorum/requorum/service"
 	"github.com/requorum/requorum/storage"
@@ -152,7 +152,7 @@ func runServe(ctx context.Context, env *wiring.Env, f serveFlags, name string) e
 
 	o := service.Options{
 		Reload: hup, BackUp: usr1, Sweep: env.Sweep,
-		Progress: func(log *slog.Logger) backup.Progress { return &cli.StageLog{Log: log} },
+		Progress: func(log *slog.Logger) backup.Progress { return &progress.StageLog{Log: log} },
 		Host:     cluster.Hostname(), User: cluster.DescribeUser(), Version: env.Build.Version, Commit: env.Build.Commit, Log: log,
 	}
 	if f.from.Given() {
@@ -188,13 +188,13 @@ func servedCluster(ctx context.Context, t *wiring.Target, moments *momentLog) (s
 		Defrag: func(ctx context.Context, log *slog.Logger, repo *repository.Repository) (defrag.Report, error) {
 			return restore.DefragScheduled(ctx, t, log, repo)
 		},
-		Agents: t.AllAgents, Drill: drill.DrillWork(t), LastDrill: drill.LastDrill(t, repo),
+		Agents: t.AllAgents, Drill: service.DrillWork(t.Cluster), LastDrill: service.LastDrillOf(t.Cluster, repo),
 		ExpireOptions: func(repo *repository.Repository) backup.ExpireOptions { return backups.ExpireOptions(t, repo) },
 		Observed:      func(o diagnosis.Survey) { moments.observed(name, o, time.Now()) },
 		Take: func(ctx context.Context, log *slog.Logger, run string) (backup.Result, error) {
 			f := cluster.TakeFlags{Held: true, ID: run,
 				Moments: func(clusterID string) catalog.Moments { return moments.of(name, clusterID) }}
-			return t.WithLog(log).Take(ctx, repo.Logging(log), f, &cli.StageLog{Log: log})
+			return t.WithLog(log).Take(ctx, repo.Logging(log), f, &progress.StageLog{Log: log})
 		},
 		Rows: func(snaps []catalog.Snapshot) any { return backups.BackupRows(name, snaps) },
 	}, nil

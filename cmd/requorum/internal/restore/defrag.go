@@ -19,6 +19,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/repair/defrag"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
@@ -141,7 +142,7 @@ func DefragScheduled(ctx context.Context, t *wiring.Target, log *slog.Logger,
 		return defrag.Report{}, err
 	}
 	defer client.Close()
-	o := defragOptions(own, client, repo, &cli.StageLog{Log: log})
+	o := defragOptions(own, client, repo, &progress.StageLog{Log: log})
 	o.Done = func(step string) { log.Info(step) }
 	return defrag.RunScheduled(ctx, o)
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/cmd/requorum/internal/drill"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/diagnosis"
@@ -179,7 +178,7 @@ func checkConfigTo(ctx context.Context, env *wiring.Env, depth checkDepth) error
 				}
 				*cl = *t.Settings // so that its pods are checked
 				return setup.CheckedCluster{Target: check.TargetOf(t.Cluster),
-					ProbeDrills: func(ctx context.Context) []config.Problem { return drill.ProbeDrills(ctx, t) },
+					ProbeDrills: t.ProbeDrills,
 					Host:        func(m config.Member) (restore.Host, error) { return t.Host(m, nil) }}
 			},
 			Say: func(format string, args ...any) { narrate(env, format, args...) },

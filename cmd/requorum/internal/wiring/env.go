@@ -34,8 +34,9 @@ type Env struct {
 // NewEnv returns an Env without connections. The caller ends later ones by closing its session.
 func NewEnv(a *cli.App, b Build) *Env {
 	a.ListStored = listStored
-	return &Env{App: a, Session: cluster.NewSession(terminal{a}, terminal{a}, b.Version), Build: b,
-		diskWarnings: &sync.Map{}}
+	session := cluster.NewSession(terminal{a}, terminal{a}, b.Version)
+	session.Commit = b.Commit
+	return &Env{App: a, Session: session, Build: b, diskWarnings: &sync.Map{}}
 }
 
 // Clone returns an Env whose streams, flags and log can be changed without an effect on env. They share the tunnels.

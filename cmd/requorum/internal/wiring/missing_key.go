@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
@@ -64,7 +64,7 @@ func SuggestMissingKey(ctx context.Context, t *Target) {
 func findKeyFlag(t *Target) (flag message.Flag, isKnown bool) {
 	configured := t.ConfiguredHere()
 	if configured == nil || unix.Access(string(configured.Settings.IdentityFile), unix.R_OK) != nil {
-		return cli.KeyFlag, false
+		return cluster.KeyFlag, false
 	}
-	return message.Flag{Name: cli.KeyFlag.Name, Value: string(configured.Settings.IdentityFile)}, true
+	return message.Flag{Name: cluster.KeyFlag.Name, Value: string(configured.Settings.IdentityFile)}, true
 }

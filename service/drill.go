@@ -1,4 +1,4 @@
-package drill
+package service
 
 import (
 	"context"
@@ -8,12 +8,12 @@ import (
 	"math"
 	"time"
 
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/check"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/service"
 	"github.com/requorum/requorum/storage/repository"
 )
 
@@ -27,19 +27,13 @@ func (e drillFailure) Error() string { return e.text }
 func (e drillFailure) Unwrap() error { return e.err }
 
 // DrillWork returns the work of a scheduled drill.
-func DrillWork(t *wiring.Target) service.Work {
-	return func(ctx context.Context, log *slog.Logger, run string) (service.CaptureReport, error) {
-		if err := t.Spool().Ready(0); err != nil {
-			return service.CaptureReport{}, err
-		}
-		o, err := drillOptions(ctx, t.WithLog(log), drillFlags{}, "schedule", run)
-		if err != nil {
-			return service.CaptureReport{}, err
-		}
-		o.Progress = &drillLog{StageLog: cli.StageLog{Log: log}}
-		report, err := drills.Run(ctx, o)
-		if report.Ended.IsZero() { // interrupted
-			return service.CaptureReport{}, err
+func DrillWork(c *cluster.Cluster) Work {
+	return func(ctx context.Context, log *slog.Logger, run string) (CaptureReport, error) {
+		own := c.WithLog(log)
+		report, err := own.Drill(ctx, cluster.DrillRequest{ScheduledRun: run,
+			Checks: check.ForDrill{Cluster: own, IsScheduled: true}, Progress: &progress.StageLog{Log: log}})
+		if report.Ended.IsZero() { // refused or interrupted
+			return CaptureReport{}, err
 		}
 		verdict := "has passed"
 		if report.Failure != nil {
@@ -50,14 +44,14 @@ func DrillWork(t *wiring.Target) service.Work {
 			"rpo_seconds", roundSeconds(report.RPOSeconds), "rto_seconds", roundSeconds(report.RTOSeconds))
 		if f := report.Failure; f != nil && report.Outcome == drills.Missed {
 			text := fmt.Sprintf("%s (drill %s, which proved the restore); try: %s", f.Found, report.ID, f.Try)
-			return service.CaptureReport{}, drillFailure{text, err}
+			return CaptureReport{}, drillFailure{text, err}
 		} else if f != nil {
 			text := fmt.Sprintf("drill %s failed at step %q: expected: %s; found: %s; try: %s",
 				report.ID, message.StepTitle(f.Step), f.Expected, f.Found, f.Try)
-			return service.CaptureReport{}, drillFailure{text, err}
+			return CaptureReport{}, drillFailure{text, err}
 		}
 		if errors.Is(err, repository.ErrNoStore) {
-			return service.CaptureReport{}, fmt.Errorf("drill %s proved a restore, but no store has the report: %w",
+			return CaptureReport{}, fmt.Errorf("drill %s proved a restore, but no store has the report: %w",
 				report.ID, err)
 		}
 		if err != nil {
@@ -67,33 +61,27 @@ func DrillWork(t *wiring.Target) service.Work {
 		seconds := func(s float64) time.Duration {
 			return timeout.Seconds(s).Round(100 * time.Millisecond)
 		}
-		return service.CaptureReport{News: fmt.Sprintf(
+		return CaptureReport{News: fmt.Sprintf(
 			"drill %s proved that backup %s of %s restores: RTO %s in a sandbox, RPO %s; %s; its report is %s; "+
 				"see: requorum drills %s",
 			report.ID, report.Source.ID, report.Source.Time.UTC().Format("2006-01-02 15:04 MST"),
 			seconds(report.RTOSeconds), seconds(report.RPOSeconds), report.Readiness.Summary(), report.Report,
-			t.Settings.Name)}, nil
+			c.Settings.Name)}, nil
 	}
 }
 
-// drillLog logs the progress of a scheduled drill.
-type drillLog struct{ cli.StageLog }
-
-// Say implements restore.Progress.
-func (d *drillLog) Say(format string, args ...any) { d.Log.Info(fmt.Sprintf(format, args...)) }
-
-// LastDrill returns a function that finds the last successful drill. It is nil if the configuration expects no drills.
-func LastDrill(t *wiring.Target, repo *repository.Repository) func(context.Context) (*service.LastDrill, error) {
-	if len(t.Settings.Schedules.Drill) == 0 && t.Settings.Objectives.DrillAge == 0 {
+// LastDrillOf returns a function that finds the last successful drill. It is nil if the configuration expects no drills.
+func LastDrillOf(c *cluster.Cluster, repo *repository.Repository) func(context.Context) (*LastDrill, error) {
+	if len(c.Settings.Schedules.Drill) == 0 && c.Settings.Objectives.DrillAge == 0 {
 		return nil
 	}
 	memory := new(drills.Memory)
-	return func(ctx context.Context) (*service.LastDrill, error) {
+	return func(ctx context.Context) (*LastDrill, error) {
 		last, err := memory.Last(ctx, repo)
 		if last == nil {
 			return nil, err
 		}
-		return &service.LastDrill{Time: last.Started, RPO: timeout.Seconds(last.RPOSeconds),
+		return &LastDrill{Time: last.Started, RPO: timeout.Seconds(last.RPOSeconds),
 			RTO: timeout.Seconds(last.RTOSeconds)}, nil
 	}
 }
