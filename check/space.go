@@ -9,7 +9,7 @@ import (
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // addFreeSpace adds the free space of the members on this machine, unless the hosts were asked. etcd does not report
@@ -18,7 +18,7 @@ func (t Target) addFreeSpace(ctx context.Context, c *Result) {
 	if c.Facts.Hosts.Access == diagnosis.HostsAsked || t.Repair != nil {
 		return
 	}
-	var configured []restore.Placed
+	var configured []hostapi.Placed
 	if t.Restorer != nil {
 		if r, err := t.Restorer(ctx); err == nil { // it logs in nowhere before it is asked
 			configured = r.Members
@@ -26,7 +26,7 @@ func (t Target) addFreeSpace(ctx context.Context, c *Result) {
 	}
 	local := map[string]decide.Machine{}
 	for _, m := range configured {
-		if m.Host == restore.HostLocal {
+		if m.Host == hostapi.HostLocal {
 			local[m.Name] = readFreeSpace(m.DataDir, m.WALDir)
 		}
 	}

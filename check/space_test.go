@@ -7,6 +7,7 @@ import (
 
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // While all members serve, a full disk on this machine is a problem, and the disks of the others are named as unseen.
@@ -16,7 +17,7 @@ func TestFreeSpaceWithoutLogin(t *testing.T) {
 		Members: []diagnosis.Member{{Name: "m1", Answer: diagnosis.Serves}, {Name: "m2", Answer: diagnosis.Serves}}}
 	dir := t.TempDir()
 	r := &restore.Restorer{}
-	r.Members = []restore.Placed{{Name: "m1", Host: restore.HostLocal, DataDir: dir},
+	r.Members = []hostapi.Placed{{Name: "m1", Host: hostapi.HostLocal, DataDir: dir},
 		{Name: "m2", Host: "ssh://m2", DataDir: dir}}
 	target := Target{Name: "dcs", Restorer: func(context.Context) (*restore.Restorer, error) { return r, nil }}
 	target.addFreeSpace(t.Context(), c)

@@ -15,15 +15,15 @@ import (
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/process"
 	"github.com/requorum/requorum/internal/progress"
-	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/files"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
 	"github.com/requorum/requorum/restore/statefulset"
 )
 
 // Host returns the host on which a member runs.
-func (c *Cluster) Host(m config.Member, reporter *progress.Reporter) (restore.Host, error) {
+func (c *Cluster) Host(m config.Member, reporter *progress.Reporter) (hostapi.Host, error) {
 	if s := c.Settings.StatefulSet; s != nil {
 		return c.podHost(s.Open(), m, reporter), nil
 	}
@@ -46,7 +46,7 @@ type pods struct {
 	sets map[*statefulset.Set]*ssh.Pool
 }
 
-func (c *Cluster) podHost(set *statefulset.Set, m config.Member, reporter *progress.Reporter) restore.Host {
+func (c *Cluster) podHost(set *statefulset.Set, m config.Member, reporter *progress.Reporter) hostapi.Host {
 	p := &c.Session.tunnels.pods
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -75,13 +75,13 @@ func (p *pods) close() (err error) {
 }
 
 // Place returns machines with their hosts. ssh(1) evaluates their settings at the same time. It opens no connection.
-func (c *Cluster) Place(machines []config.Member) ([]restore.Placed, error) {
+func (c *Cluster) Place(machines []config.Member) ([]hostapi.Placed, error) {
 	if slices.ContainsFunc(machines, func(m config.Member) bool { return !m.Host.Local() }) {
 		if err := c.Session.PrepareHosts(c.Config, c.Reporter()); err != nil { // once, before the concurrent calls
 			return nil, err
 		}
 	}
-	placed, errs := make([]restore.Placed, len(machines)), make([]error, len(machines))
+	placed, errs := make([]hostapi.Placed, len(machines)), make([]error, len(machines))
 	var wg sync.WaitGroup
 	for i, m := range machines {
 		placed[i].Member = m.Restored()
@@ -100,8 +100,8 @@ func (c *Cluster) connectApart() (open files.OpenHost, disconnect func() error, 
 	if err != nil {
 		return nil, nil, err
 	}
-	return func(host string) (restore.Host, error) {
-		if host == restore.HostLocal {
+	return func(host string) (hostapi.Host, error) {
+		if host == hostapi.HostLocal {
 			return local.New(local.Options{}), nil
 		}
 		return remote.Host(host)
@@ -214,7 +214,7 @@ func (s *Session) LogOut() {
 }
 
 // MemberHosts returns the members of the cluster with their hosts. It opens no connection.
-func (c *Cluster) MemberHosts() ([]restore.Placed, error) { return c.Place(c.Settings.Members) }
+func (c *Cluster) MemberHosts() ([]hostapi.Placed, error) { return c.Place(c.Settings.Members) }
 
 // HostTimeout limits the wait for a host that is asked what runs on it.
 const HostTimeout = 30 * time.Second

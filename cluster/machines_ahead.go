@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // suspectAfter is the time without an answer at etcd's client port, after which the other ports of a machine are tried.
@@ -36,7 +36,7 @@ type remoteHost interface {
 }
 
 // askMachineAhead spares a machine that answers the login, and the lines that unused connections leave in its logs.
-func askMachineAhead(ctx context.Context, m restore.Member, host remoteHost) {
+func askMachineAhead(ctx context.Context, m hostapi.Member, host remoteHost) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ended := make(chan struct{})

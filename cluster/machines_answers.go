@@ -11,12 +11,12 @@ import (
 	"syscall"
 
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // findAnswers returns what answers until the end of ctx on machines that are said to be gone, by their members. A
 // closed port is an answer, unless the address also leads to a member that stays, as with forwarded ports.
-func findAnswers(ctx context.Context, members []restore.Placed, gone []string) map[string]string {
+func findAnswers(ctx context.Context, members []hostapi.Placed, gone []string) map[string]string {
 	shared := map[string]bool{}
 	for _, m := range members {
 		for _, u := range urlsOf(m.Member) {
@@ -36,7 +36,7 @@ func findAnswers(ctx context.Context, members []restore.Placed, gone []string) m
 			continue
 		}
 		wg.Go(func() {
-			if _, err := m.On.Inspect(ctx, restore.InspectRequest{Member: m.Member}); err == nil {
+			if _, err := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member}); err == nil {
 				add(m.Name, "requorum reaches its host")
 			}
 		})
@@ -58,7 +58,7 @@ func findAnswers(ctx context.Context, members []restore.Placed, gone []string) m
 
 // describeAmbiguity returns why it is unknown which of the nodes with these URLs is on the machine of the member name,
 // or "". Several can have its address, or one has an address that also leads to a member that stays.
-func describeAmbiguity(members []restore.Placed, gone []string, name string, nodes []string) string {
+func describeAmbiguity(members []hostapi.Placed, gone []string, name string, nodes []string) string {
 	membersAt := map[string][]string{}
 	for _, m := range members {
 		for _, u := range urlsOf(m.Member) {
@@ -89,7 +89,7 @@ func describeAmbiguity(members []restore.Placed, gone []string, name string, nod
 }
 
 // urlsOf returns the URLs of a member's etcd, and that of its host if it is reached by SSH.
-func urlsOf(m restore.Member) (urls []*url.URL) {
+func urlsOf(m hostapi.Member) (urls []*url.URL) {
 	for _, raw := range []string{m.ClientURL, m.PeerURL, m.Host} {
 		u, err := url.Parse(raw)
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // goneTimeout is how long a machine must be silent before --gone is believed.
@@ -19,7 +19,7 @@ const goneTimeout = 5 * time.Second
 // machines has the programs that run on the machines of the members.
 type machines struct {
 	Name    string
-	Members []restore.Placed
+	Members []hostapi.Placed
 	Scopes  []patroniScope
 }
 

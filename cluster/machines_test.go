@@ -4,14 +4,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 func TestDescribeAmbiguity(t *testing.T) {
-	at := func(name, host string) restore.Placed {
-		return restore.Placed{Name: name, PeerURL: "http://" + host + ":2380"}
+	at := func(name, host string) hostapi.Placed {
+		return hostapi.Placed{Name: name, PeerURL: "http://" + host + ":2380"}
 	}
-	members := []restore.Placed{at("m1", "a"), at("m2", "b"), at("m3", "b")}
+	members := []hostapi.Placed{at("m1", "a"), at("m2", "b"), at("m3", "b")}
 	for _, c := range []struct{ gone, nodes, want string }{
 		{"m1", "http://a:8008 http://b:8008", ""},
 		{"m1", "http://c:8008 http://c:8009", ""},

@@ -20,6 +20,7 @@ import (
 	"github.com/requorum/requorum/internal/network"
 	"github.com/requorum/requorum/internal/timeout"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
 )
 
@@ -131,7 +132,7 @@ func (c *Cluster) readPatroniNodes(ctx context.Context, machine string, prepare 
 	if len(hosts) == 0 {
 		return nil, errors.New("requorum logs in only to the machines of members, and to those in rest")
 	}
-	if slices.Contains(hosts, restore.HostLocal) {
+	if slices.Contains(hosts, hostapi.HostLocal) {
 		nodes, err := local.PatroniNodes(ctx)
 		return agentNodes(nodes), err
 	}
@@ -163,14 +164,14 @@ func hostsOf(c *config.Cluster, machine string) []string {
 		for _, raw := range []string{string(m.ClientURL), string(m.PeerURL), string(m.Host)} {
 			if u, err := url.Parse(raw); err == nil && u.Hostname() == machine {
 				if m.Host.Local() {
-					return []string{restore.HostLocal}
+					return []string{hostapi.HostLocal}
 				}
 				return []string{string(m.Host)}
 			}
 		}
 	}
 	if network.IsLoopbackHost(machine) {
-		return []string{restore.HostLocal}
+		return []string{hostapi.HostLocal}
 	}
 	if !slices.Contains(restMachines(c), machine) {
 		return nil

@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/embedded"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
 )
 
@@ -124,7 +125,7 @@ func longest(deadlines map[string]time.Duration) (limit time.Duration) {
 }
 
 // RunOwner identifies this process as the owner of a restore.
-func RunOwner() restore.Owner {
+func RunOwner() hostapi.Owner {
 	o := local.Owner(rand.Text())
 	o.User, o.Host = DescribeUser(), Hostname()
 	return o

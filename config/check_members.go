@@ -6,17 +6,17 @@ import (
 	"os"
 
 	"github.com/requorum/requorum/internal/network"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 func (k *checker) members(key string, members []Member) {
 	k.reportEmpty(key, len(members))
-	restore.CheckMembers(k.Section, key, Restored(members))
+	hostapi.CheckMembers(k.Section, key, Restored(members))
 }
 
 // Restored returns members as package restore has them.
-func Restored(members []Member) []restore.Member {
-	all := make([]restore.Member, len(members))
+func Restored(members []Member) []hostapi.Member {
+	all := make([]hostapi.Member, len(members))
 	for i, m := range members {
 		all[i] = m.Restored()
 	}
@@ -24,17 +24,17 @@ func Restored(members []Member) []restore.Member {
 }
 
 // ServiceProperties returns the properties of the kind of service that runs the member.
-func (m Member) ServiceProperties() restore.ServiceProperties {
+func (m Member) ServiceProperties() hostapi.ServiceProperties {
 	return m.Restored().ServiceProperties()
 }
 
 // Restored returns the member as package restore has it.
-func (m Member) Restored() restore.Member {
+func (m Member) Restored() hostapi.Member {
 	s := m.Service
-	return restore.Member{
+	return hostapi.Member{
 		Name: m.Name, Host: string(m.Host), PeerURL: string(m.PeerURL), ClientURL: string(m.ClientURL),
 		DataDir: string(m.DataDir), WALDir: string(m.WALDir),
-		Service: restore.Service{Systemd: s.Systemd, StaticPod: string(s.StaticPod), Docker: s.Docker,
+		Service: hostapi.Service{Systemd: s.Systemd, StaticPod: string(s.StaticPod), Docker: s.Docker,
 			Start: s.Start, Stop: s.Stop, Status: s.Status, Inhibit: s.Inhibit, Allow: s.Allow},
 	}
 }

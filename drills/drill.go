@@ -22,6 +22,7 @@ import (
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -99,7 +100,7 @@ type Options struct {
 	// and progress.
 	Restore restore.Options
 	// Host returns the host of the members. find returns the server of a member.
-	Host func(find func(member string) Server) restore.Host
+	Host func(find func(member string) Server) hostapi.Host
 	// Secure means that the members demand TLS from clients.
 	Secure bool
 	// Prepare is called with the directory of the new sandbox, before the functions below.

@@ -10,6 +10,7 @@ import (
 	"github.com/requorum/requorum/internal/embedded"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
 )
 
@@ -51,8 +52,8 @@ func ConfigureSandbox(ctx context.Context, o *Options, servers SandboxOptions) e
 	o.Restore.Connect = func(endpoints []string) (*etcd.Client, error) {
 		return etcd.Dial(s.connection(endpoints))
 	}
-	o.Host = func(find func(string) Server) restore.Host {
-		return local.New(local.Options{Child: func(m restore.Member) local.Child { return find(m.Name) }})
+	o.Host = func(find func(string) Server) hostapi.Host {
+		return local.New(local.Options{Child: func(m hostapi.Member) local.Child { return find(m.Name) }})
 	}
 	o.Serve = s.newServer
 	o.Open = func(endpoints []string) (Etcd, error) { return dial(ctx, s.connection(endpoints), s.seed) }

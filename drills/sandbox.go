@@ -13,7 +13,7 @@ import (
 
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // Place describes a member of a sandbox. Its URLs are Unix sockets in WorkDir, which only this user can enter. They are
@@ -104,17 +104,17 @@ func (s *sandbox) urls() []string {
 
 // restoreMembers returns the members for a restore.
 func (s *sandbox) restoreMembers(
-	newHost func(find func(member string) Server) restore.Host, newServer func(Place) Server,
-) []restore.Placed {
+	newHost func(find func(member string) Server) hostapi.Host, newServer func(Place) Server,
+) []hostapi.Placed {
 	const child = "a child of the drill" // instead of service commands, which do not exist
 	s.servers = map[string]Server{}
 	host := newHost(func(member string) Server { return s.servers[member] })
-	var all []restore.Placed
+	var all []hostapi.Placed
 	for _, p := range s.members {
 		s.servers[p.Name] = newServer(p)
-		all = append(all, restore.Placed{On: host, Member: restore.Member{
+		all = append(all, hostapi.Placed{On: host, Member: hostapi.Member{
 			Name: p.Name, Host: "local", PeerURL: p.PeerURL, ClientURL: p.ClientURL, DataDir: p.DataDir,
-			Service: restore.Service{Start: child, Stop: child, Status: child},
+			Service: hostapi.Service{Start: child, Stop: child, Status: child},
 		}})
 	}
 	return all

@@ -13,7 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // portPatience is how long a port may be silent.
@@ -49,7 +49,7 @@ type Site struct {
 }
 
 // InspectMachines asks the hosts and the client ports of members, all at the same time. It changes nothing.
-func (s Site) InspectMachines(ctx context.Context, members []restore.Placed) []Machine {
+func (s Site) InspectMachines(ctx context.Context, members []hostapi.Placed) []Machine {
 	machines := make([]Machine, len(members))
 	var asking sync.WaitGroup
 	for i, m := range members {
@@ -59,9 +59,9 @@ func (s Site) InspectMachines(ctx context.Context, members []restore.Placed) []M
 	return machines
 }
 
-func (s Site) inspectMachine(ctx context.Context, m restore.Placed) Machine {
+func (s Site) inspectMachine(ctx context.Context, m hostapi.Placed) Machine {
 	found := Machine{Member: m.Name, IsStacked: m.ServiceProperties().HasControlPlane,
-		HasUnit: m.ServiceKind() == restore.ServiceSystemd}
+		HasUnit: m.ServiceKind() == hostapi.ServiceSystemd}
 
 	var servingName string
 	var asking sync.WaitGroup
@@ -70,7 +70,7 @@ func (s Site) inspectMachine(ctx context.Context, m restore.Placed) Machine {
 			servingName, found.ServesNoKeys = s.findEmptyEtcd(ctx, m.ClientURL)
 		}
 	})
-	state, err := m.On.Inspect(ctx, restore.InspectRequest{Member: m.Member, Log: true, Deep: true})
+	state, err := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, Log: true, Deep: true})
 	asking.Wait()
 	if err != nil {
 		found.Unreached = err.Error()
@@ -103,7 +103,7 @@ func (s Site) inspectMachine(ctx context.Context, m restore.Placed) Machine {
 }
 
 // judgeDisk returns what a disk proves.
-func judgeDisk(s restore.State) DataDirState {
+func judgeDisk(s hostapi.State) DataDirState {
 	switch {
 	case s.Unseen || s.OtherDir != "":
 		return MayHaveKeys

@@ -13,24 +13,24 @@ import (
 
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // ApplyOnHosts does an action on the hosts of all members at the same time.
-func ApplyOnHosts(ctx context.Context, members []restore.Placed, action restore.Action) error {
+func ApplyOnHosts(ctx context.Context, members []hostapi.Placed, action hostapi.Action) error {
 	errs := make([]error, len(members))
 	var acting sync.WaitGroup
 	for i, m := range members {
-		acting.Go(func() { errs[i] = m.On.Apply(ctx, restore.ApplyRequest{Action: action, Member: m.Member}) })
+		acting.Go(func() { errs[i] = m.On.Apply(ctx, hostapi.ApplyRequest{Action: action, Member: m.Member}) })
 	}
 	acting.Wait()
 	return errors.Join(errs...)
 }
 
 // FindUninstalled returns the machines of a control plane that have no API server.
-func FindUninstalled(ctx context.Context, machines []restore.Placed) (uninstalled []restore.Placed, _ error) {
+func FindUninstalled(ctx context.Context, machines []hostapi.Placed) (uninstalled []hostapi.Placed, _ error) {
 	for _, m := range machines {
-		s, err := m.On.Inspect(ctx, restore.InspectRequest{Member: m.Member, ControlPlane: true})
+		s, err := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, ControlPlane: true})
 		if err != nil {
 			return nil, err
 		}
@@ -46,7 +46,7 @@ const nodePatience = 5 * time.Minute
 
 // AwaitNotReady waits until the Nodes of machines are not Ready, because kubeadm join refuses their names until then.
 // readNodes returns all stored Nodes.
-func AwaitNotReady(ctx context.Context, machines []restore.Placed,
+func AwaitNotReady(ctx context.Context, machines []hostapi.Placed,
 	readNodes func(context.Context) ([]*mvccpb.KeyValue, error)) error {
 	var addresses []string
 	for _, m := range machines {

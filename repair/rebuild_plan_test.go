@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 func TestDecide(t *testing.T) {
@@ -76,17 +76,17 @@ func TestDecide(t *testing.T) {
 
 func TestJudgeDisk(t *testing.T) {
 	for name, c := range map[string]struct {
-		state restore.State
+		state hostapi.State
 		want  DataDirState
 	}{
-		"no data dir":           {restore.State{}, NoData},
-		"it may not be read":    {restore.State{Unseen: true}, MayHaveKeys},
-		"etcd uses another one": {restore.State{OtherDir: "/data"}, MayHaveKeys},
-		"an empty start":        {restore.State{Log: &restore.RaftLog{DBRevision: 1}}, NoKeys},
-		"users":                 {restore.State{Log: &restore.RaftLog{DBRevision: 1, DBIndex: 9, Change: 8}}, NoKeys},
-		"a write in the log":    {restore.State{Log: &restore.RaftLog{DBRevision: 1, DBIndex: 4, Change: 5}}, MayHaveKeys},
-		"a damaged log":         {restore.State{Log: &restore.RaftLog{DBRevision: 1, Damage: "cut"}}, MayHaveKeys},
-		"a database in use":     {restore.State{Log: &restore.RaftLog{}}, MayHaveKeys},
+		"no data dir":           {hostapi.State{}, NoData},
+		"it may not be read":    {hostapi.State{Unseen: true}, MayHaveKeys},
+		"etcd uses another one": {hostapi.State{OtherDir: "/data"}, MayHaveKeys},
+		"an empty start":        {hostapi.State{Log: &hostapi.RaftLog{DBRevision: 1}}, NoKeys},
+		"users":                 {hostapi.State{Log: &hostapi.RaftLog{DBRevision: 1, DBIndex: 9, Change: 8}}, NoKeys},
+		"a write in the log":    {hostapi.State{Log: &hostapi.RaftLog{DBRevision: 1, DBIndex: 4, Change: 5}}, MayHaveKeys},
+		"a damaged log":         {hostapi.State{Log: &hostapi.RaftLog{DBRevision: 1, Damage: "cut"}}, MayHaveKeys},
+		"a database in use":     {hostapi.State{Log: &hostapi.RaftLog{}}, MayHaveKeys},
 	} {
 		if got := judgeDisk(c.state); got != c.want {
 			t.Errorf("%s: got %d, want %d", name, got, c.want)

@@ -13,7 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 const (
@@ -27,16 +27,16 @@ const (
 // Start starts the named members as [etcd.StartInTurn] does, the one with the best raft log first, and watches them
 // until they serve or end. It returns the error of each start, or "". Whether a start has succeeded is for the next
 // diagnosis to find. An error means that a run has a claim on a member, or that a host was not reached.
-func Start(ctx context.Context, members []restore.Placed, names []string, f diagnosis.Facts) (map[string]string,
+func Start(ctx context.Context, members []hostapi.Placed, names []string, f diagnosis.Facts) (map[string]string,
 	error) {
-	members = slices.DeleteFunc(slices.Clone(members), func(m restore.Placed) bool {
+	members = slices.DeleteFunc(slices.Clone(members), func(m hostapi.Placed) bool {
 		return !slices.Contains(names, m.Name)
 	})
 	logs := map[string]history.RaftLog{}
 	for _, m := range f.Members {
 		logs[m.Name] = m.Disk.Log
 	}
-	slices.SortStableFunc(members, func(a, b restore.Placed) int { return logs[b.Name].Compare(logs[a.Name]) })
+	slices.SortStableFunc(members, func(a, b hostapi.Placed) int { return logs[b.Name].Compare(logs[a.Name]) })
 	var queue []etcd.Turn
 	for _, m := range members {
 		queue = append(queue, turnOf(m))
@@ -44,9 +44,9 @@ func Start(ctx context.Context, members []restore.Placed, names []string, f diag
 	errs := etcd.StartInTurn(ctx, queue)
 	started := map[string]string{}
 	for i, m := range members {
-		failure, isOfHost := errors.AsType[*restore.HostError](errs[i])
+		failure, isOfHost := errors.AsType[*hostapi.HostError](errs[i])
 		switch {
-		case isOfHost && failure.Code == restore.HostCommand:
+		case isOfHost && failure.Code == hostapi.HostCommand:
 			started[m.Name], errs[i] = failure.What, nil
 		case errs[i] == nil:
 			started[m.Name] = ""
@@ -59,13 +59,13 @@ func Start(ctx context.Context, members []restore.Placed, names []string, f diag
 	return started, cmp.Or(context.Cause(ctx), err)
 }
 
-func turnOf(m restore.Placed) etcd.Turn {
+func turnOf(m hostapi.Placed) etcd.Turn {
 	return etcd.Turn{
 		Start: func(ctx context.Context) error {
-			return m.On.Apply(ctx, restore.ApplyRequest{Action: restore.ActStart, Member: m.Member})
+			return m.On.Apply(ctx, hostapi.ApplyRequest{Action: hostapi.ActStart, Member: m.Member})
 		},
 		Stage: func(ctx context.Context) etcd.TurnStage {
-			s, _ := m.On.Inspect(ctx, restore.InspectRequest{Member: m.Member, Turn: true}) // the start reports a lost host
+			s, _ := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, Turn: true}) // the start reports a lost host
 			return s.Turn
 		},
 	}
@@ -81,7 +81,7 @@ const (
 	loading // its process answers nothing yet
 )
 
-func progressOf(s restore.State) progress {
+func progressOf(s hostapi.State) progress {
 	switch {
 	case s.Answer != nil && s.Answer.Quorum == decide.QuorumYes:
 		return settled
@@ -97,14 +97,14 @@ func progressOf(s restore.State) progress {
 
 // watchStarts returns when the members have shown how their starts end. A member that has found no leader yet can still
 // die of the leader's first message. It is not waited for if another one has ended, which it may need for a quorum.
-func watchStarts(ctx context.Context, members []restore.Placed) {
+func watchStarts(ctx context.Context, members []hostapi.Placed) {
 	found := make([]progress, len(members))
 	for begun := time.Now(); ; {
 		var wg sync.WaitGroup
 		for i, m := range members {
 			wg.Go(func() {
 				found[i] = settled // the diagnosis reports a host that does not answer
-				if s, err := m.On.Inspect(ctx, restore.InspectRequest{Member: m.Member, Ask: true}); err == nil {
+				if s, err := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, Ask: true}); err == nil {
 					found[i] = progressOf(s)
 				}
 			})

@@ -29,6 +29,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/file"
@@ -44,7 +45,7 @@ func TestMain(m *testing.M) {
 
 // A setup is all that a restore needs, in a form that a child process can be given.
 type setup struct {
-	Members            []restore.Member
+	Members            []hostapi.Member
 	Store, Spool       string
 	Username, Password string
 	Leased             string          // prefix of a leased agent that expects one key
@@ -57,7 +58,7 @@ type setup struct {
 // hooks end this process, with SIGKILL, at a named point: "before:ACTION:N" or "after:ACTION:N", of the N-th such
 // request to any host, or "done:STAGE".
 type hooks struct {
-	restore.Host
+	hostapi.Host
 	point string
 	mu    *sync.Mutex
 	count map[string]int
@@ -81,7 +82,7 @@ func (h *hooks) next(action string) string {
 	return fmt.Sprintf("%s:%d", action, h.count[action])
 }
 
-func (h *hooks) Apply(ctx context.Context, req restore.ApplyRequest) error {
+func (h *hooks) Apply(ctx context.Context, req hostapi.ApplyRequest) error {
 	n := h.next(string(req.Action))
 	h.at("before:" + n)
 	err := h.Host.Apply(ctx, req)
@@ -89,7 +90,7 @@ func (h *hooks) Apply(ctx context.Context, req restore.ApplyRequest) error {
 	return err
 }
 
-func (h *hooks) Stage(ctx context.Context, req restore.StageRequest, db io.Reader) error {
+func (h *hooks) Stage(ctx context.Context, req hostapi.StageRequest, db io.Reader) error {
 	n := h.next("stage")
 	h.at("before:" + n)
 	err := h.Host.Stage(ctx, req, db)
@@ -152,7 +153,7 @@ func (s setup) options(meet func(string), say func(string)) (restore.Options, er
 		o.Agents = []agents.Configured{{Name: "leased " + s.Leased, Kind: "leased", Agent: a}}
 	}
 	for _, m := range s.Members {
-		o.Members = append(o.Members, restore.Placed{Member: m, On: host})
+		o.Members = append(o.Members, hostapi.Placed{Member: m, On: host})
 	}
 	return o, nil
 }
@@ -221,9 +222,9 @@ func newBed(t *testing.T, o etcdtest.Options) *bed {
 	b.Store, b.Spool = filepath.Join(t.TempDir(), "store"), filepath.Join(t.TempDir(), "spool")
 	for _, m := range b.Members() {
 		c := m.Commands(t)
-		b.setup.Members = append(b.setup.Members, restore.Member{Name: m.Name, Host: "local", PeerURL: m.PeerURL,
+		b.setup.Members = append(b.setup.Members, hostapi.Member{Name: m.Name, Host: "local", PeerURL: m.PeerURL,
 			ClientURL: m.ClientURL,
-			DataDir:   m.DataDir, Service: restore.Service{Start: c.Start, Stop: c.Stop, Status: c.Status,
+			DataDir:   m.DataDir, Service: hostapi.Service{Start: c.Start, Stop: c.Stop, Status: c.Status,
 				Inhibit: c.Inhibit,
 				Allow:   c.Allow}})
 	}
@@ -361,11 +362,11 @@ func (b *bed) fill(keys int) *clientv3.Client {
 }
 
 // places returns the state of every member's data dir.
-func (b *bed) places(run string) map[string]restore.State {
+func (b *bed) places(run string) map[string]hostapi.State {
 	b.t.Helper()
-	states := map[string]restore.State{}
+	states := map[string]hostapi.State{}
 	for _, m := range b.setup.Members {
-		s, err := local.New(local.Options{}).Inspect(b.t.Context(), restore.InspectRequest{Member: m, Run: run,
+		s, err := local.New(local.Options{}).Inspect(b.t.Context(), hostapi.InspectRequest{Member: m, Run: run,
 			Verify: true})
 		if err != nil {
 			b.t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A call is what a person has asked of a [Restorer]. It never changes the options. What is decided for the run, by them
@@ -64,14 +65,14 @@ func (r *call) fit(plan Plan) (without []string, err error) {
 	if without = r.without; len(without) == 0 {
 		without = plan.Without
 	}
-	var now []Member
+	var now []hostapi.Member
 	for _, m := range except(r.Members, without) {
 		now = append(now, m.Member)
 	}
-	then := slices.DeleteFunc(slices.Clone(plan.Members), func(m Member) bool {
+	then := slices.DeleteFunc(slices.Clone(plan.Members), func(m hostapi.Member) bool {
 		return slices.Contains(plan.Lost, m.Name)
 	})
-	if slices.ContainsFunc(then, func(m Member) bool { return slices.Contains(without, m.Name) }) {
+	if slices.ContainsFunc(then, func(m hostapi.Member) bool { return slices.Contains(without, m.Name) }) {
 		var flags []string
 		for _, name := range without {
 			flags = append(flags, "--without", name)
@@ -79,7 +80,9 @@ func (r *call) fit(plan Plan) (without []string, err error) {
 		return nil, fmt.Errorf("run %s is unfinished, and can continue only with all its members; if some are lost, undo "+
 			"it with %q, and then repeat this command", plan.Run, r.commandLine("rollback", flags...))
 	}
-	if len(now) != len(then) || slices.ContainsFunc(now, func(m Member) bool { return !slices.Contains(then, m) }) {
+	if len(now) != len(then) || slices.ContainsFunc(now, func(m hostapi.Member) bool {
+		return !slices.Contains(then, m)
+	}) {
 		return nil, fmt.Errorf("run %s is unfinished, and the configured members of cluster %s have changed "+
 			"since it was planned: continue with the earlier configuration and --without, or undo the run "+
 			"with them: %q",
@@ -89,25 +92,25 @@ func (r *call) fit(plan Plan) (without []string, err error) {
 }
 
 // targets returns the members that the run works on.
-func (r *call) targets() []Placed { return except(r.Members, r.without) }
+func (r *call) targets() []hostapi.Placed { return except(r.Members, r.without) }
 
 // member returns the configured member with a name, which must exist.
-func (r *call) member(name string) Placed {
-	return r.Members[slices.IndexFunc(r.Members, func(m Placed) bool { return m.Name == name })]
+func (r *call) member(name string) hostapi.Placed {
+	return r.Members[slices.IndexFunc(r.Members, func(m hostapi.Placed) bool { return m.Name == name })]
 }
 
-func except(members []Placed, names []string) []Placed {
-	return slices.DeleteFunc(slices.Clone(members), func(m Placed) bool { return slices.Contains(names, m.Name) })
+func except(members []hostapi.Placed, names []string) []hostapi.Placed {
+	return slices.DeleteFunc(slices.Clone(members), func(m hostapi.Placed) bool { return slices.Contains(names, m.Name) })
 }
 
-func namesOf(members []Placed) (names []string) {
+func namesOf(members []hostapi.Placed) (names []string) {
 	for _, m := range members {
 		names = append(names, m.Name)
 	}
 	return names
 }
 
-func clientURLs(members []Placed) (urls []string) {
+func clientURLs(members []hostapi.Placed) (urls []string) {
 	for _, m := range members {
 		urls = append(urls, m.ClientURL)
 	}
@@ -116,7 +119,8 @@ func clientURLs(members []Placed) (urls []string) {
 
 // each calls f for all members at the same time and waits. It joins their errors; an error does not cancel the other
 // calls.
-func each(ctx context.Context, members []Placed, f func(ctx context.Context, i int, m Placed) error) error {
+func each(ctx context.Context, members []hostapi.Placed, f func(ctx context.Context, i int, m hostapi.Placed) error,
+) error {
 	errs := make([]error, len(members))
 	var group errgroup.Group
 	for i, m := range members {
@@ -159,7 +163,7 @@ func (r *call) goneMachines(plan *Plan) map[string][]string {
 
 // fencedMachines returns the names and addresses of the fenced members that are not rebuilt. An address that another
 // member shares is left out, because that machine can run.
-func fencedMachines(members []Placed, rebuilt, fenced []string) (machines []string) {
+func fencedMachines(members []hostapi.Placed, rebuilt, fenced []string) (machines []string) {
 	var others []string
 	for _, m := range members {
 		known := []string{m.Name}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A dry run changes nothing, with no Confirm and with one that answers yes.
@@ -30,7 +31,7 @@ func TestDryRunChangesNothing(t *testing.T) {
 		return true, nil
 	}
 	for _, confirm := range []func(context.Context, restore.Plan) (bool, error){nil, sayYes} {
-		r := b.before(restore.ActLock, func() { t.Error("a dry run locks a host") }, overHealthy,
+		r := b.before(hostapi.ActLock, func() { t.Error("a dry run locks a host") }, overHealthy,
 			func(o *restore.Options) {
 				o.DryRun, o.Confirm, o.DiscardWrites, o.PruneUnproven = true, confirm, true, true
 			})
@@ -59,7 +60,7 @@ func TestDryRunReplacesNoMember(t *testing.T) {
 	lost := b.Members()[0]
 	lost.Kill(t)
 	lost.Wipe(t)
-	r := b.before(restore.ActLock, func() { t.Error("a dry run locks a host") },
+	r := b.before(hostapi.ActLock, func() { t.Error("a dry run locks a host") },
 		func(o *restore.Options) { o.DryRun = true })
 	if _, err := r.ReplaceMember(t.Context(), lost.Name); !errors.Is(err, restore.ErrDeclined) {
 		t.Errorf("want only the plan: %v", err)
@@ -72,7 +73,7 @@ func TestDryRunContinuesNoRestore(t *testing.T) {
 	b.fill(3)
 	b.backup()
 	again := append(b.interruptAt("done:exchange", overHealthy), func(o *restore.Options) { o.DryRun = true })
-	r := b.before(restore.ActLock, func() { t.Error("a dry run locks a host") }, again...)
+	r := b.before(hostapi.ActLock, func() { t.Error("a dry run locks a host") }, again...)
 	if _, err := r.Run(t.Context()); err == nil {
 		t.Error("the run was continued")
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -176,10 +177,10 @@ func (ro *roster) checkAddedAgents(ctx context.Context, plan *Plan) error {
 
 // needsNewHold reports whether continuing an opened run would start members whose data may not hold the agents. Their
 // release begins after the proof. Only a new plan writes a new hold.
-func (ro *roster) needsNewHold(p *Plan, states map[string]State) bool {
+func (ro *roster) needsNewHold(p *Plan, states map[string]hostapi.State) bool {
 	proof := p.step(StepProve)
 	return (p.holdsAgents() && proof != nil && !proof.Done.IsZero() || ro.addedAgents(p) != "" && p.opened(states)) &&
-		slices.ContainsFunc(p.Members, func(m Member) bool { return states[m.Name].Stopped() })
+		slices.ContainsFunc(p.Members, func(m hostapi.Member) bool { return states[m.Name].Stopped() })
 }
 
 // The rest of this file gives agents what the recent backups know of their programs. Programs that fail a little before

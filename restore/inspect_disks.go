@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A diskReader reads what the members still have on their disks. It changes nothing there.
@@ -33,7 +34,7 @@ func (dr *diskReader) survivors(ctx context.Context, statuses []etcd.MemberStatu
 // readLogs is [diskReader.survivors] with the errors by the names of their members.
 func (dr *diskReader) readLogs(ctx context.Context, statuses []etcd.MemberStatus, run string) (
 	found []history.Disk, errs map[string]error, err error) {
-	states, errs, err := inspectMembers(ctx, dr.targets(), InspectRequest{Run: run, Log: true})
+	states, errs, err := inspectMembers(ctx, dr.targets(), hostapi.InspectRequest{Run: run, Log: true})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -43,8 +44,8 @@ func (dr *diskReader) readLogs(ctx context.Context, statuses []etcd.MemberStatus
 			continue
 		}
 		d := history.Disk{Name: m.Name, Log: history.RaftLog(*s.Log), Running: !s.Stopped(), Revision: s.Log.DBRevision}
-		if j := s.Journal; j != nil && j.Plan.Prepared != nil && j.Plan.Prepared.ClusterID == s.Log.ClusterID {
-			d.Opened = j.Plan.Prepared.Revision
+		if prepared := planOf(s.Journal).Prepared; prepared != nil && prepared.ClusterID == s.Log.ClusterID {
+			d.Opened = prepared.Revision
 		}
 		if s.Before != "" && run != "" {
 			d.KeptBy, d.Running = run, false
@@ -73,7 +74,7 @@ func (dr *diskReader) comparedSurvivors(ctx context.Context, o *observation, run
 		}
 	}
 
-	var peers []Placed
+	var peers []hostapi.Placed
 	for i, s := range found {
 		switch agree, differ := s.Votes(found); {
 		case agree+differ <= 1:
@@ -83,7 +84,8 @@ func (dr *diskReader) comparedSurvivors(ctx context.Context, o *observation, run
 			dr.askHash(ctx, &found[i])
 		}
 	}
-	states, _, err := inspectMembers(ctx, peers, InspectRequest{Run: run, Log: true, Hash: true}) // no answer is unknown
+	states, _, err := inspectMembers(ctx, peers, hostapi.InspectRequest{Run: run, Log: true,
+		Hash: true}) // no answer is unknown
 	for i := range found {
 		if l := states[found[i].Name].Log; l != nil && l.DBIndex == found[i].Log.DBIndex {
 			found[i].Log.DBHash, found[i].Log.DBCompacted, found[i].Log.DBDamage = l.DBHash, l.DBCompacted, l.DBDamage
@@ -150,7 +152,7 @@ func (dr *diskReader) lacksWritesOf(ctx context.Context, s, other history.Disk) 
 		return false
 	}
 	m := dr.member(s.Name)
-	state, err := m.On.Inspect(ctx, InspectRequest{Member: m.Member, Log: true, Entry: other.Log.Change})
+	state, err := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, Log: true, Entry: other.Log.Change})
 	return err != nil || state.EntrySum != nil && *state.EntrySum != other.Log.ChangeSum
 }
 
@@ -169,10 +171,10 @@ func (dr *diskReader) noteDisks(ctx context.Context, plan *Plan, o *observation)
 	} else {
 		found, _, err = holder.survivors(ctx, o.statuses, "")
 	}
-	plan.Disks = map[string]RaftLog{}
+	plan.Disks = map[string]hostapi.RaftLog{}
 	for _, s := range found {
 		s.Log.DBRevision = s.Revision
-		plan.Disks[s.Name] = RaftLog(s.Log)
+		plan.Disks[s.Name] = hostapi.RaftLog(s.Log)
 	}
 	plan.canSalvage = o.hasSalvagedProbe || slices.ContainsFunc(found, func(d history.Disk) bool { return d.Salvaged })
 	return err

@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -322,17 +323,18 @@ func (h *storedHistory) backupsIn(store string) []catalog.Snapshot {
 
 // addJournals adds which clusters our runs built. A run that was killed after the start has not opened its line: the
 // next backup did, and did not know the cluster.
-func (h *storedHistory) addJournals(states map[string]State) {
+func (h *storedHistory) addJournals(states map[string]hostapi.State) {
 	h.proven = map[string]time.Time{}
 	for _, s := range states {
-		if s.Journal == nil || s.Journal.Plan.Prepared == nil {
+		plan := planOf(s.Journal)
+		if plan.Prepared == nil {
 			continue
 		}
-		if proof := s.Journal.Plan.step(StepProve); proof != nil && !proof.Done.IsZero() {
-			h.proven[s.Journal.Plan.Prepared.ClusterID] = proof.Done
+		if proof := plan.step(StepProve); proof != nil && !proof.Done.IsZero() {
+			h.proven[plan.Prepared.ClusterID] = proof.Done
 		}
 		for i := range h.Lines {
-			if l := &h.Lines[i]; l.Run == "" && l.ClusterID == s.Journal.Plan.Prepared.ClusterID {
+			if l := &h.Lines[i]; l.Run == "" && l.ClusterID == plan.Prepared.ClusterID {
 				l.Run = s.Journal.Run
 			}
 		}
@@ -354,12 +356,13 @@ func (fl *fleet) compareHistory(ctx context.Context, h *history.History, o *obse
 
 // findReplacedBy returns the ids of the clusters that the run of a journal has replaced, if its member is still of the
 // cluster that the run has built. A cluster that a person has accepted since does not count. The journal can be nil.
-func (h *storedHistory) findReplacedBy(j *Journal, clusterID string) (ids []string) {
-	if j == nil || j.Plan.Prepared == nil || j.Plan.Prepared.ClusterID != clusterID || !j.Plan.proven() {
+func (h *storedHistory) findReplacedBy(j *hostapi.Journal, clusterID string) (ids []string) {
+	plan := planOf(j)
+	if plan.Prepared == nil || plan.Prepared.ClusterID != clusterID || !plan.proven() {
 		return nil
 	}
 	current, _ := catalog.Current(h.Lines)
-	for _, old := range j.Plan.Disks {
+	for _, old := range plan.Disks {
 		isAccepted := current.Accepted && current.ClusterID == old.ClusterID
 		if old.ClusterID != "" && old.ClusterID != clusterID && !isAccepted {
 			ids = append(ids, old.ClusterID)

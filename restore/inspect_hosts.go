@@ -11,11 +11,9 @@ import (
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
-
-// versionCheck names a check that readiness does not count as one of the data.
-const versionCheck message.Code = "server version"
 
 // defaultQuota is etcd's own where it has no flag.
 const defaultQuota = 2 << 30
@@ -36,13 +34,13 @@ func (fl *fleet) checkHosts(o *observation) (checks []message.Finding) {
 		}
 		checks = append(checks, message.Finding{Name: hostCheck, Subject: m.Name, Severity: message.OK, What: describeUse(s)})
 		if other := owners[s.DirID]; other != "" && s.DirID != "" {
-			checks = append(checks, message.Finding{Name: DataDirCheck, Subject: m.Name, Severity: message.Critical,
+			checks = append(checks, message.Finding{Name: hostapi.DataDirCheck, Subject: m.Name, Severity: message.Critical,
 				What: fmt.Sprintf("%s on %s is also the data dir of %s: correct host or data_dir; a member without host "+
 					"is on the machine where requorum runs", s.DataDir, s.Host, other)})
 		}
 		owners[s.DirID] = m.Name
 		if d := kube.DistributionOf(m.DataDir); d != "" {
-			checks = append(checks, message.Finding{Name: DataDirCheck, Subject: m.Name, Severity: message.Critical,
+			checks = append(checks, message.Finding{Name: hostapi.DataDirCheck, Subject: m.Name, Severity: message.Critical,
 				What: fmt.Sprintf(
 					"%s manages %s, and must restore it itself: replace members by endpoints and `distribution: %[1]s`; then "+
 						"restore names its steps", d, m.DataDir)})
@@ -62,8 +60,10 @@ func (fl *fleet) checkHosts(o *observation) (checks []message.Finding) {
 
 // checkHooks finds left-out members that become a quorum of their own if hooks remove the others when they stop.
 func (fl *fleet) checkHooks(o *observation) (checks []message.Finding) {
-	if !slices.ContainsFunc(fl.targets(), func(m Placed) bool {
-		return slices.ContainsFunc(o.states[m.Name].Problems, func(p Problem) bool { return p.Check == kube.HookCheck })
+	if !slices.ContainsFunc(fl.targets(), func(m hostapi.Placed) bool {
+		return slices.ContainsFunc(o.states[m.Name].Problems, func(p hostapi.Problem) bool {
+			return p.Check == kube.HookCheck
+		})
 	}) {
 		return nil
 	}
@@ -98,7 +98,7 @@ func (fl *fleet) checkUnconfigured(ctx context.Context, o *observation) (checks 
 	for _, m := range o.last.members {
 		hasMoved := fl.findOldAddress(ctx, m.Name, o.states[m.Name]) == strings.Join(m.PeerURLs, ",") // with its disk
 		if fl.configuredAs(ctx, m) == nil && !hasMoved {
-			checks = append(checks, message.Finding{Name: ServiceCheck, Subject: m.Name, Severity: message.Warning,
+			checks = append(checks, message.Finding{Name: hostapi.ServiceCheck, Subject: m.Name, Severity: message.Warning,
 				What: o.last.from +
 					" lists this member at an address that is not configured: its disk is not read, and it is not rebuilt there"})
 		}
@@ -106,7 +106,7 @@ func (fl *fleet) checkUnconfigured(ctx context.Context, o *observation) (checks 
 	return checks
 }
 
-func describeUse(s State) string {
+func describeUse(s hostapi.State) string {
 	switch {
 	case s.Stopped() && s.Exists:
 		return "stopped, its data dir is there"
@@ -119,10 +119,10 @@ func describeUse(s State) string {
 }
 
 // checkPorts finds ports that another program uses: stopping the member does not free them.
-func checkPorts(m Member, s State) (checks []message.Finding) {
+func checkPorts(m hostapi.Member, s hostapi.State) (checks []message.Finding) {
 	if s.OtherDir != "" {
 		detail := fmt.Sprintf("its etcd runs on %s, and data_dir is %s: correct data_dir", s.OtherDir, m.DataDir)
-		return []message.Finding{{Name: DataDirCheck, Subject: m.Name, Severity: message.Critical, What: detail}}
+		return []message.Finding{{Name: hostapi.DataDirCheck, Subject: m.Name, Severity: message.Critical, What: detail}}
 	}
 	for _, p := range s.Ports {
 		own := len(s.Running) == 0 && s.Active || p.PID == 0 && (s.Active || len(s.Running) > 0)
@@ -140,28 +140,28 @@ func checkPorts(m Member, s State) (checks []message.Finding) {
 }
 
 // checkFlags reports how much the host has seen of etcd's settings, unless it has found them wrong.
-func checkFlags(m Member, s State) []message.Finding {
+func checkFlags(m hostapi.Member, s hostapi.State) []message.Finding {
 	f := s.Flags
 	if f == nil {
 		detail := "not found, so make sure that etcd starts as configured"
 		if m.ServiceProperties().HasPodTemplate {
 			detail = "not compared, because the member's settings are read from the StatefulSet"
 		}
-		return []message.Finding{{Name: FlagsCheck, Subject: m.Name, Severity: message.UnknownSeverity, What: detail}}
+		return []message.Finding{{Name: hostapi.FlagsCheck, Subject: m.Name, Severity: message.UnknownSeverity, What: detail}}
 	}
 	switch {
-	case slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.Check == FlagsCheck && !p.Warn }):
+	case slices.ContainsFunc(s.Problems, func(p hostapi.Problem) bool { return p.Check == hostapi.FlagsCheck && !p.Warn }):
 		return nil
 	case !f.Complete:
-		return []message.Finding{{Name: FlagsCheck, Subject: m.Name, Severity: message.UnknownSeverity, Quiet: true,
+		return []message.Finding{{Name: hostapi.FlagsCheck, Subject: m.Name, Severity: message.UnknownSeverity, Quiet: true,
 			What: "as configured, but not all of etcd's settings can be seen in " + f.From}}
 	}
-	return []message.Finding{{Name: FlagsCheck, Subject: m.Name, Severity: message.OK, What: "as configured, by " +
+	return []message.Finding{{Name: hostapi.FlagsCheck, Subject: m.Name, Severity: message.OK, What: "as configured, by " +
 		f.From}}
 }
 
 // findForceNewCluster returns where the etcd of a member has force-new-cluster, or "".
-func findForceNewCluster(s State) string {
+func findForceNewCluster(s hostapi.State) string {
 	if s.Flags == nil || !s.Flags.ForceNewCluster {
 		return ""
 	}
@@ -172,7 +172,7 @@ func findForceNewCluster(s State) string {
 const spareBytes = 192 << 20
 
 // checkSpace compares the free space with the size of what will be staged, for all members on the same file system.
-func (fl *fleet) checkSpace(o *observation, m Placed, size int64) (checks []message.Finding) {
+func (fl *fleet) checkSpace(o *observation, m hostapi.Placed, size int64) (checks []message.Finding) {
 	s := o.states[m.Name]
 	if s.FreeBytes == 0 {
 		return nil
@@ -200,7 +200,7 @@ func (fl *fleet) checkSpace(o *observation, m Placed, size int64) (checks []mess
 }
 
 // checkArchitecture finds a database that is too large for the requorum program of a host with 32 bits.
-func checkArchitecture(member string, s State, size int64) []message.Finding {
+func checkArchitecture(member string, s hostapi.State, size int64) []message.Finding {
 	if s.MaxDatabase == 0 || size <= s.MaxDatabase {
 		return nil
 	}
@@ -210,7 +210,7 @@ func checkArchitecture(member string, s State, size int64) []message.Finding {
 }
 
 // checkQuota finds a database that etcd would open with a NOSPACE alarm.
-func checkQuota(name string, s State, size int64) message.Finding {
+func checkQuota(name string, s hostapi.State, size int64) message.Finding {
 	c := message.Finding{Name: "quota", Subject: name, Severity: message.OK}
 	quota, by := int64(defaultQuota), "etcd's default"
 	sure := false
@@ -247,7 +247,7 @@ func checkQuota(name string, s State, size int64) message.Finding {
 
 // findVersion returns the etcd version that the new members will run: the lowest one if they differ.
 func (fl *fleet) findVersion(o *observation, src *databaseSource) (version string, check message.Finding, err error) {
-	check = message.Finding{Name: versionCheck, Severity: message.OK}
+	check = message.Finding{Name: VersionCheck, Severity: message.OK}
 	found := map[string]string{}
 	for _, m := range fl.targets() {
 		if s := o.states[m.Name]; s.Version != "" {

@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A host of 32 bits takes what it can open, and no more: otherwise a restore would end after everything had been sent
 // there.
 func TestSmallHost(t *testing.T) {
-	r := newRestoration(&Options{Members: []Placed{{Name: "small"}, {Name: "large"}}})
-	o := &observation{states: map[string]State{"small": {MaxDatabase: 1 << 31}, "large": {}}}
+	r := newRestoration(&Options{Members: []hostapi.Placed{{Name: "small"}, {Name: "large"}}})
+	o := &observation{states: map[string]hostapi.State{"small": {MaxDatabase: 1 << 31}, "large": {}}}
 	failed := func(size int64) (members []string) {
 		for _, c := range r.fleet.checkSizes(o, size) {
 			if c.Name == "architecture" && c.Severity == message.Critical {

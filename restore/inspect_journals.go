@@ -2,8 +2,11 @@ package restore
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // latest is [Restorer.Latest].
@@ -23,7 +26,7 @@ func (fl *fleet) latest(ctx context.Context) (*HostRun, error) {
 }
 
 // latest returns the unfinished run in the journals, else the one that was planned last; nil without a run.
-func latest(states map[string]State) *HostRun {
+func latest(states map[string]hostapi.State) *HostRun {
 	var best *HostRun
 	for _, name := range slices.Sorted(maps.Keys(states)) {
 		s := states[name]
@@ -31,20 +34,19 @@ func latest(states map[string]State) *HostRun {
 		if j == nil {
 			continue
 		}
-		ended := !j.Ended.IsZero()
+		plan, ended := planOf(j), !j.Ended.IsZero()
 		switch {
-		case best != nil && best.Plan.Run == j.Plan.Run:
-		case best == nil, best.Ended && !ended, best.Ended == ended && j.Plan.Started.After(best.Plan.Started):
-			best = &HostRun{Plan: j.Plan, Ended: ended}
+		case best != nil && best.Plan.Run == plan.Run:
+		case best == nil, best.Ended && !ended, best.Ended == ended && plan.Started.After(best.Plan.Started):
+			best = &HostRun{Plan: plan, Ended: ended}
 		default:
 			continue
 		}
 		best.Members = append(best.Members, name)
 		best.Ended = best.Ended && ended
 		// What one member knows to be abandoned is; another one may have been lost meanwhile.
-		if a, b := j.Plan.Abandoned, best.Plan.Abandoned; a && !b ||
-			a == b && j.Plan.progress() > best.Plan.progress() {
-			best.Plan = j.Plan
+		if a, b := plan.Abandoned, best.Plan.Abandoned; a && !b || a == b && plan.progress() > best.Plan.progress() {
+			best.Plan = plan
 		}
 		if s.Lock != nil && s.Lock.Run == j.Run {
 			best.Lock, best.LockDead = s.Lock, s.Dead
@@ -77,6 +79,25 @@ func (fl *fleet) refuseBusy(o *observation, kind PlanKind, replaced ...string) e
 	if last := latest(o.states); last != nil && !last.Ended && kind != PlanRollback && !slices.Contains(replaced,
 		last.Plan.Run) {
 		return fl.unfinishedError(last)
+	}
+	return nil
+}
+
+// planOf returns the plan in a journal, or the zero plan if j is nil.
+func planOf(j *hostapi.Journal) (plan Plan) {
+	if j != nil {
+		_ = j.Plan.Decode(&plan) // inspectMembers returns no state that fails checkJournal
+	}
+	return plan
+}
+
+// checkJournal returns an error if the plan in a member's journal cannot be decoded. Hosts read only its head.
+func checkJournal(s hostapi.State) error {
+	if s.Journal == nil {
+		return nil
+	}
+	if err := s.Journal.Plan.Decode(new(Plan)); err != nil {
+		return fmt.Errorf("%s: the journal of run %s is unreadable: %w", s.Member, s.Journal.Run, err)
 	}
 	return nil
 }

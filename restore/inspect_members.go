@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A fleet asks the hosts and the running members. It changes nothing.
@@ -31,7 +32,7 @@ type fleet struct {
 
 // An observation is what the hosts and the running members report before anything is changed.
 type observation struct {
-	states   map[string]State // by member; without those that could not be inspected
+	states   map[string]hostapi.State // by member; without those that could not be inspected
 	errs     map[string]error
 	here     diagnosis.Survey // the last answers to this machine
 	statuses []etcd.MemberStatus
@@ -47,7 +48,7 @@ type observation struct {
 	// last is the newest list of the cluster's members in backups and on disks, or nil.
 	last *memberList
 	// backedUp are, with --fenced, the voters of the newest backup. The empty etcd of a new machine has a newer list.
-	backedUp []ListedMember
+	backedUp []hostapi.ListedMember
 	// keyless has the results of [observation.hasKeylessDisk], by member.
 	keyless map[string]bool
 	// hasSalvagedProbe means that a comparison has rebuilt a damaged database from its raft log.
@@ -101,7 +102,8 @@ func (fl *fleet) probeMembers(ctx context.Context, run string, deep bool) (*obse
 
 // inspectFirst inspects hosts that may not have been reached yet. If that takes a while, it asks the members meanwhile.
 // So the waits for silent hosts, for silent members and for an election run together.
-func (fl *fleet) inspectFirst(ctx context.Context, run string, deep bool) (map[string]State, map[string]error, error) {
+func (fl *fleet) inspectFirst(ctx context.Context, run string, deep bool,
+) (map[string]hostapi.State, map[string]error, error) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	meanwhile, stop := context.WithCancel(ctx)
@@ -174,7 +176,7 @@ func (o *observation) hostDelay() time.Duration {
 var errAskedOnHost = errors.New("no answer so far, and its own host was asked instead")
 
 // askQuorum asks members whether they have a quorum. If one has formed between their answers, it asks them again.
-func (fl *fleet) askQuorum(ctx context.Context, members []Placed, run string, o *observation) error {
+func (fl *fleet) askQuorum(ctx context.Context, members []hostapi.Placed, run string, o *observation) error {
 	err := fl.askQuorumOnce(ctx, members, run, o)
 	if err == nil && len(o.healthy) > 0 && slices.ContainsFunc(o.statuses, o.mayPrecedeQuorum) {
 		return fl.askQuorumOnce(ctx, members, run, o)
@@ -191,7 +193,7 @@ func (o *observation) mayPrecedeQuorum(s etcd.MemberStatus) bool {
 // askQuorumOnce asks from here first, and then asks those that run and do not answer on their hosts. An etcd that has
 // found no quorum since its start accepts connections and does not respond. It is not waited for once its host has
 // proven that.
-func (fl *fleet) askQuorumOnce(ctx context.Context, members []Placed, run string, o *observation) error {
+func (fl *fleet) askQuorumOnce(ctx context.Context, members []hostapi.Placed, run string, o *observation) error {
 	// An earlier client would repeat its last error until it dials again.
 	c, err := fl.Connect(slices.Concat(fl.endpoints, clientURLs(members)))
 	if err != nil {
@@ -200,7 +202,7 @@ func (fl *fleet) askQuorumOnce(ctx context.Context, members []Placed, run string
 	defer func() { _ = c.Close() }() // only reads
 
 	o.healthy, o.hidden = nil, map[string][]string{}
-	running := slices.DeleteFunc(fl.targets(), func(m Placed) bool {
+	running := slices.DeleteFunc(fl.targets(), func(m hostapi.Placed) bool {
 		s, inspected := o.states[m.Name]
 		return !inspected || s.Stopped() && len(o.pids[m.Name]) == 0
 	})
@@ -208,7 +210,7 @@ func (fl *fleet) askQuorumOnce(ctx context.Context, members []Placed, run string
 	defer stopHere(nil)
 	onHosts, stopHosts := context.WithCancel(ctx)
 	defer stopHosts()
-	var answers map[string]State
+	var answers map[string]hostapi.State
 	var hosts sync.WaitGroup
 	answered := make(chan struct{})
 	hosts.Go(func() {
@@ -237,7 +239,7 @@ func (fl *fleet) askQuorumOnce(ctx context.Context, members []Placed, run string
 	if len(o.healthy) > 0 {
 		return context.Cause(ctx)
 	}
-	silent := slices.DeleteFunc(running, func(m Placed) bool { return o.answered(m.ClientURL) })
+	silent := slices.DeleteFunc(running, func(m hostapi.Placed) bool { return o.answered(m.ClientURL) })
 	if answers == nil {
 		answers = askHosts(ctx, silent, run)
 	}
@@ -250,14 +252,14 @@ func (fl *fleet) askQuorumOnce(ctx context.Context, members []Placed, run string
 }
 
 // askHosts asks members on their own hosts, and returns the answers by name. Hosts that do not answer are missing.
-func askHosts(ctx context.Context, members []Placed, run string) map[string]State {
-	answers, _, _ := inspectMembers(ctx, members, InspectRequest{Run: run, Ask: true}) // no answer is unknown
+func askHosts(ctx context.Context, members []hostapi.Placed, run string) map[string]hostapi.State {
+	answers, _, _ := inspectMembers(ctx, members, hostapi.InspectRequest{Run: run, Ask: true}) // no answer is unknown
 	return answers
 }
 
 // haveNoQuorum reports whether the hosts prove of every configured member that it has no quorum.
-func (fl *fleet) haveNoQuorum(states, answers map[string]State) bool {
-	return !slices.ContainsFunc(fl.Members, func(m Placed) bool {
+func (fl *fleet) haveNoQuorum(states, answers map[string]hostapi.State) bool {
+	return !slices.ContainsFunc(fl.Members, func(m hostapi.Placed) bool {
 		if s, asked := answers[m.Name]; asked {
 			return !s.Stopped() && !s.AwaitsRestart() && (s.Answer == nil || s.Answer.Quorum != decide.QuorumNo)
 		}
@@ -267,7 +269,7 @@ func (fl *fleet) haveNoQuorum(states, answers map[string]State) bool {
 }
 
 // addRejected adds why members that serve rejected the request.
-func (o *observation) addRejected(members []Placed) {
+func (o *observation) addRejected(members []hostapi.Placed) {
 	for _, m := range members {
 		if err := o.errorAt(m.ClientURL); errors.Is(err, etcd.ErrAuth) && slices.Contains(o.healthy, m.ClientURL) {
 			why := describeCause(err)
@@ -277,7 +279,7 @@ func (o *observation) addRejected(members []Placed) {
 }
 
 // addHostAnswer adds what the host of a member found that does not answer from here.
-func (o *observation) addHostAnswer(m Placed, s State) {
+func (o *observation) addHostAnswer(m hostapi.Placed, s hostapi.State) {
 	now := o.states[m.Name]
 	now.Active, now.StatusOutput, now.Exits, now.Running, now.Ports, now.Answer = s.Active, s.StatusOutput, s.Exits,
 		s.Running, s.Ports, s.Answer
@@ -349,7 +351,7 @@ func describeCause(err error) string {
 func (o *observation) keepsCrashing(name string) bool {
 	s := o.states[name]
 	isBoundToFail := s.AwaitsRestart() && s.LastEnd.IsStartOnBadData()
-	return isBoundToFail || max(s.Exits, len(o.pids[name])) >= EndsAgain
+	return isBoundToFail || max(s.Exits, len(o.pids[name])) >= hostapi.EndsAgain
 }
 
 // leaderless reports whether a member that answered knows no leader.
@@ -360,27 +362,31 @@ func (o *observation) leaderless(clientURL string) bool {
 }
 
 // inspectHosts inspects all members of the run. See [inspectMembers].
-func (fl *fleet) inspectHosts(ctx context.Context, run string, deep, verify bool) (map[string]State,
+func (fl *fleet) inspectHosts(ctx context.Context, run string, deep, verify bool) (map[string]hostapi.State,
 	map[string]error, error) {
-	return inspectMembers(ctx, fl.targets(), InspectRequest{Run: run, Deep: deep, Verify: verify})
+	return inspectMembers(ctx, fl.targets(), hostapi.InspectRequest{Run: run, Deep: deep, Verify: verify})
 }
 
 // inspectMembers inspects the members at the same time, each with req. The error is that of the context; those of the
 // hosts are in the second map.
-func inspectMembers(ctx context.Context, members []Placed, req InspectRequest) (map[string]State, map[string]error,
+func inspectMembers(ctx context.Context, members []hostapi.Placed,
+	req hostapi.InspectRequest) (map[string]hostapi.State, map[string]error,
 	error) {
-	states := make([]State, len(members))
+	states := make([]hostapi.State, len(members))
 	errs := make([]error, len(members))
-	_ = each(ctx, members, func(ctx context.Context, i int, m Placed) error {
+	_ = each(ctx, members, func(ctx context.Context, i int, m hostapi.Placed) error {
 		req := req
 		req.Member = m.Member
 		states[i], errs[i] = m.On.Inspect(ctx, req)
+		if errs[i] == nil {
+			errs[i] = checkJournal(states[i])
+		}
 		return nil
 	})
 	if err := context.Cause(ctx); err != nil {
 		return nil, nil, err
 	}
-	found, failed := map[string]State{}, map[string]error{}
+	found, failed := map[string]hostapi.State{}, map[string]error{}
 	for i, m := range members {
 		if errs[i] != nil {
 			failed[m.Name] = errs[i]

@@ -9,21 +9,22 @@ import (
 
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/etcd"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A timingOutHost fails after the time for which SSH waits.
-type timingOutHost struct{ Host }
+type timingOutHost struct{ hostapi.Host }
 
-func (timingOutHost) Inspect(context.Context, InspectRequest) (State, error) {
+func (timingOutHost) Inspect(context.Context, hostapi.InspectRequest) (hostapi.State, error) {
 	time.Sleep(10 * time.Second)
-	return State{}, context.DeadlineExceeded
+	return hostapi.State{}, context.DeadlineExceeded
 }
 
 func TestSilentHostsAndMembersAreAskedTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun, membersAsked := time.Now(), false
 		fl := &fleet{call: &call{Options: &Options{
-			Members: []Placed{
+			Members: []hostapi.Placed{
 				{Name: "m1", On: timingOutHost{}}, {Name: "m2", On: timingOutHost{}},
 			},
 			Connect: func([]string) (*etcd.Client, error) {
@@ -39,19 +40,19 @@ func TestSilentHostsAndMembersAreAskedTogether(t *testing.T) {
 
 // Over a slow link, a member that may have data must get its time to answer.
 func TestHostDelay(t *testing.T) {
-	runs := []Process{{PID: 1}}
-	joining := State{Running: runs, Exists: true, WaitsToJoin: true}
+	runs := []hostapi.Process{{PID: 1}}
+	joining := hostapi.State{Running: runs, Exists: true, WaitsToJoin: true}
 	for name, test := range map[string]struct {
-		other   State
+		other   hostapi.State
 		isShort bool
 	}{
-		"stopped":               {State{}, true},
+		"stopped":               {hostapi.State{}, true},
 		"joins too":             {joining, true},
-		"has its data":          {State{Running: runs, Exists: true, LastWrite: time.Now()}, false},
-		"its files are deleted": {State{Running: runs}, false},
-		"its log is deleted":    {State{Running: runs, Exists: true, Listed: []ListedMember{{}}}, false},
+		"has its data":          {hostapi.State{Running: runs, Exists: true, LastWrite: time.Now()}, false},
+		"its files are deleted": {hostapi.State{Running: runs}, false},
+		"its log is deleted":    {hostapi.State{Running: runs, Exists: true, Listed: []hostapi.ListedMember{{}}}, false},
 	} {
-		o := &observation{states: map[string]State{"a": joining, "b": test.other}}
+		o := &observation{states: map[string]hostapi.State{"a": joining, "b": test.other}}
 		if delay := o.hostDelay(); (delay < time.Second) != test.isShort {
 			t.Errorf("the other member: %s: the delay is %s", name, delay)
 		}
@@ -61,10 +62,10 @@ func TestHostDelay(t *testing.T) {
 // The client URL http://0.0.0.0:2379 leads to the member on the machine that asks.
 func TestAnswerOfAnotherMember(t *testing.T) {
 	const url = "http://0.0.0.0:2379"
-	o := &observation{states: map[string]State{"m1": {}, "m2": {Active: true}}, healthy: []string{url}}
+	o := &observation{states: map[string]hostapi.State{"m1": {}, "m2": {Active: true}}, healthy: []string{url}}
 	o.here.Members = []diagnosis.ObservedMember{{Name: "m2", Endpoint: url, Healthy: true, Answered: true}}
 	for name, want := range map[string]diagnosis.Answer{"m1": diagnosis.Closed, "m2": diagnosis.Serves} {
-		if got := o.describeMember(Placed{Name: name, ClientURL: url}).Answer; got != want {
+		if got := o.describeMember(hostapi.Placed{Name: name, ClientURL: url}).Answer; got != want {
 			t.Errorf("%s: %q, want %q", name, got, want)
 		}
 	}

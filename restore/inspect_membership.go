@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/network"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -21,32 +22,32 @@ import (
 type memberList struct {
 	from     string // where it was found
 	time     time.Time
-	members  []ListedMember // that vote
-	learners []ListedMember
+	members  []hostapi.ListedMember // that vote
+	learners []hostapi.ListedMember
 	// quorum is what each of the members answered that the configuration does not name, by name.
 	quorum map[string]decide.Voter
 }
 
-func votersOf(m catalog.Manifest) (voters []ListedMember) {
+func votersOf(m catalog.Manifest) (voters []hostapi.ListedMember) {
 	for _, one := range m.Members {
 		if !one.Learner && one.ID != etcd.HexID(0) { // earlier programs have listed a gRPC proxy
-			voters = append(voters, ListedMember{Name: one.Name, PeerURLs: one.PeerURLs, ClientURLs: one.ClientURLs})
+			voters = append(voters, hostapi.ListedMember{Name: one.Name, PeerURLs: one.PeerURLs, ClientURLs: one.ClientURLs})
 		}
 	}
 	return voters
 }
 
-func learnersOf(m catalog.Manifest) (learners []ListedMember) {
+func learnersOf(m catalog.Manifest) (learners []hostapi.ListedMember) {
 	for _, one := range m.Members {
 		if one.Learner {
-			learners = append(learners, ListedMember{Name: one.Name, PeerURLs: one.PeerURLs})
+			learners = append(learners, hostapi.ListedMember{Name: one.Name, PeerURLs: one.PeerURLs})
 		}
 	}
 	return learners
 }
 
 // configuredAs returns the configured member that a listed one is, or nil.
-func (fl *fleet) configuredAs(ctx context.Context, l ListedMember) *Placed {
+func (fl *fleet) configuredAs(ctx context.Context, l hostapi.ListedMember) *hostapi.Placed {
 	var configured []history.Member
 	for _, m := range fl.Members {
 		configured = append(configured, history.Member{Name: m.Name, PeerURLs: []string{m.PeerURL}})
@@ -58,7 +59,8 @@ func (fl *fleet) configuredAs(ctx context.Context, l ListedMember) *Placed {
 }
 
 // askListed asks members that the configuration does not name. Their hosts cannot be inspected.
-func (fl *fleet) askListed(ctx context.Context, members []ListedMember, o *observation) map[string]decide.Voter {
+func (fl *fleet) askListed(ctx context.Context, members []hostapi.ListedMember, o *observation,
+) map[string]decide.Voter {
 	answers := map[string]decide.Voter{}
 	var urls []string
 	for _, m := range members {
@@ -81,7 +83,7 @@ func (fl *fleet) askListed(ctx context.Context, members []ListedMember, o *obser
 	}
 	defer func() { _ = c.Close() }() // only reads
 	for _, h := range diagnosis.Ask(ctx, c, time.Now()).Members {
-		i := slices.IndexFunc(members, func(m ListedMember) bool { return slices.Contains(m.ClientURLs, h.Endpoint) })
+		i := slices.IndexFunc(members, func(m hostapi.ListedMember) bool { return slices.Contains(m.ClientURLs, h.Endpoint) })
 		v := answers[members[i].Name]
 		switch {
 		case h.Answer() == diagnosis.Serves:
@@ -123,7 +125,7 @@ func (fl *fleet) checkFenced(o *observation) error {
 }
 
 // findOldAddress returns [decide.Machine].WasAt.
-func (fl *fleet) findOldAddress(ctx context.Context, name string, s State) string {
+func (fl *fleet) findOldAddress(ctx context.Context, name string, s hostapi.State) string {
 	for _, listed := range s.Listed {
 		if listed.Name == name && fl.configuredAs(ctx, listed) == nil {
 			return strings.Join(listed.PeerURLs, ",")
@@ -149,7 +151,7 @@ func (fl *fleet) loadMembership(ctx context.Context, o *observation) (uint64, []
 
 // servingBeside returns the URLs that serve. It leaves out that of a member unless no other serves, because the member
 // may have restarted as a cluster of its own.
-func (o *observation) servingBeside(m Member) []string {
+func (o *observation) servingBeside(m hostapi.Member) []string {
 	others := slices.DeleteFunc(slices.Clone(o.healthy), func(u string) bool { return u == m.ClientURL })
 	if len(others) == 0 {
 		return o.healthy
@@ -164,11 +166,6 @@ func (r *call) connectWithout(rep *Replace) (*etcd.Client, error) {
 		return nil, fmt.Errorf("connect to the other members of cluster %s: %w", r.Cluster, err)
 	}
 	return c, nil
-}
-
-// is reports whether a member of the cluster is the configured one.
-func (m Member) is(c etcd.Member) bool {
-	return c.Name == m.Name || slices.Contains(c.PeerURLs, m.PeerURL)
 }
 
 func memberOf(members []etcd.Member, id uint64) etcd.Member {
@@ -208,7 +205,7 @@ func (o *observation) serves(id uint64) bool {
 
 // checkAdditionRule checks that etcd will add a member once the old one is removed. If not, the detail has the commands
 // that replace both, in the order that etcd accepts.
-func (fl *fleet) checkAdditionRule(target Member, o *observation, members []etcd.Member) message.Finding {
+func (fl *fleet) checkAdditionRule(target hostapi.Member, o *observation, members []etcd.Member) message.Finding {
 	version := "" // the newest: a request that one member rejects is put to the next
 	for _, s := range o.statuses {
 		if o.serves(s.MemberID) && lessVersion(version, s.Version) {
@@ -220,7 +217,7 @@ func (fl *fleet) checkAdditionRule(target Member, o *observation, members []etcd
 	replace := []string{fl.replaceCommand(target.Name)}
 	voters := 0
 	for _, m := range members {
-		if m.IsLearner || target.is(m) {
+		if m.IsLearner || target.Is(m) {
 			continue
 		}
 		voters++
@@ -230,7 +227,7 @@ func (fl *fleet) checkAdditionRule(target Member, o *observation, members []etcd
 		}
 		silent = append(silent, labelOf(m))
 		remove = append(remove, "member remove "+etcd.HexID(m.ID))
-		if i := slices.IndexFunc(fl.Members, func(known Placed) bool { return known.is(m) }); i >= 0 {
+		if i := slices.IndexFunc(fl.Members, func(known hostapi.Placed) bool { return known.Is(m) }); i >= 0 {
 			replace = append(replace, fl.replaceCommand(fl.Members[i].Name))
 		}
 	}
@@ -257,7 +254,7 @@ func (fl *fleet) checkAdditionRule(target Member, o *observation, members []etcd
 func (fl *fleet) askUnlisted(ctx context.Context, o *observation, members []etcd.Member) error {
 	var urls []string
 	for _, m := range members {
-		configured := slices.ContainsFunc(fl.Members, func(known Placed) bool { return known.is(m) })
+		configured := slices.ContainsFunc(fl.Members, func(known hostapi.Placed) bool { return known.Is(m) })
 		if !configured && len(m.ClientURLs) > 0 {
 			urls = append(urls, m.ClientURLs[0])
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/file"
@@ -56,9 +57,9 @@ func (b *bed) beside(name string, count int, from string, endpoints []string) (*
 	to.Store, to.Spool = b.Store, b.Spool
 	for _, m := range to.Members() {
 		c := m.Commands(b.t)
-		to.setup.Members = append(to.setup.Members, restore.Member{Name: m.Name, Host: "local", PeerURL: m.PeerURL,
+		to.setup.Members = append(to.setup.Members, hostapi.Member{Name: m.Name, Host: "local", PeerURL: m.PeerURL,
 			ClientURL: m.ClientURL,
-			DataDir:   m.DataDir, Service: restore.Service{Start: c.Start, Stop: c.Stop, Status: c.Status}})
+			DataDir:   m.DataDir, Service: hostapi.Service{Start: c.Start, Stop: c.Stop, Status: c.Status}})
 	}
 	o, err := to.setup.options(func(string) {}, nil)
 	if err != nil {
@@ -247,15 +248,15 @@ func TestElsewhereFromSurvivor(t *testing.T) {
 		"where the members of dcs live is not known") {
 		t.Errorf("from a member of which nothing is known: %v", err)
 	}
-	o.Elsewhere.Members = func() ([]restore.Placed, error) { return o.Members, nil }
+	o.Elsewhere.Members = func() ([]hostapi.Placed, error) { return o.Members, nil }
 	if _, err := from(nil).Plan(t.Context()); err == nil || !strings.Contains(err.Error(),
 		"both a source and a place to build in") {
 		t.Errorf("into the data dirs that are read: %v", err)
 	}
-	o.Elsewhere.Members = func() ([]restore.Placed, error) {
-		var all []restore.Placed
+	o.Elsewhere.Members = func() ([]hostapi.Placed, error) {
+		var all []hostapi.Placed
 		for _, m := range b.setup.Members {
-			all = append(all, restore.Placed{Member: m, On: local.New(local.Options{})})
+			all = append(all, hostapi.Placed{Member: m, On: local.New(local.Options{})})
 		}
 		return all, nil
 	}

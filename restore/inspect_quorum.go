@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/decide"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // describeCluster returns the facts about the cluster that a run would replace.
@@ -73,7 +74,7 @@ func (fl *fleet) listVoters(ctx context.Context, o *observation) []decide.Voters
 }
 
 // voterOf returns what is known of one configured member.
-func (o *observation) voterOf(m Placed) decide.Voter {
+func (o *observation) voterOf(m hostapi.Placed) decide.Voter {
 	s, inspected := o.states[m.Name]
 	v := decide.Voter{Name: m.Name, Quorum: decide.QuorumUnknown, Reached: inspected}
 	switch {
@@ -93,7 +94,7 @@ func (o *observation) voterOf(m Placed) decide.Voter {
 		if err := o.errorAt(m.ClientURL); v.Quorum == decide.QuorumUnknown && err != nil {
 			v.Why = fmt.Sprintf("%v; on its own host: %s", err, s.Answer.Detail)
 		}
-	case s.AwaitsRestart() && s.cannotStartAlone():
+	case s.AwaitsRestart() && cannotStartAlone(s):
 		v.Quorum, v.Why = decide.QuorumNo, "its etcd has ended without a raft log"
 	case s.AwaitsRestart():
 		v.Quorum, v.Why, v.Electing = decide.QuorumNo, "its etcd has ended, and awaits its restart", true
@@ -109,7 +110,7 @@ func (o *observation) voterOf(m Placed) decide.Voter {
 
 // cannotStartAlone reports whether the member has no raft log, and its next start will not create a cluster either:
 // the last one has left only a database, or it is set to join an existing cluster.
-func (s State) cannotStartAlone() bool {
+func cannotStartAlone(s hostapi.State) bool {
 	mustJoin := s.Flags != nil && s.Flags.InitialState == "existing" && !s.Unseen
 	return s.LastWrite.IsZero() && (s.Exists || mustJoin)
 }

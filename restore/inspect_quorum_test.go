@@ -9,6 +9,7 @@ import (
 
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/etcd"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // Whether a cluster may be replaced, by what each member and its host answered: yes, no, or unknown.
@@ -17,21 +18,21 @@ func TestQuorum(t *testing.T) {
 		Err: errors.Join(etcd.ErrUnreachable, etcd.ErrTLS)}
 	refused := &etcd.Error{What: "connection refused", Err: errors.Join(etcd.ErrUnreachable,
 		syscall.ECONNREFUSED)}
-	running := State{Active: true, Running: []Process{{PID: 1}}}
-	answer := func(q decide.Quorum) State {
+	running := hostapi.State{Active: true, Running: []hostapi.Process{{PID: 1}}}
+	answer := func(q decide.Quorum) hostapi.State {
 		s := running
-		s.Answer = &HostAnswer{Quorum: q, Detail: string(q)}
+		s.Answer = &hostapi.HostAnswer{Quorum: q, Detail: string(q)}
 		return s
 	}
-	crashing := State{Active: true, Exits: EndsAgain}
+	crashing := hostapi.State{Active: true, Exits: hostapi.EndsAgain}
 	type member struct {
-		host   *State // nil: it could not be inspected
+		host   *hostapi.State // nil: it could not be inspected
 		status etcd.MemberStatus
 	}
-	stopped := member{&State{}, etcd.MemberStatus{Err: refused}}
+	stopped := member{&hostapi.State{}, etcd.MemberStatus{Err: refused}}
 	away := member{nil, etcd.MemberStatus{Err: refused}}
 	leaderless := member{&running, etcd.MemberStatus{}}
-	at := func(s State) member { return member{&s, etcd.MemberStatus{Err: untrusted}} }
+	at := func(s hostapi.State) member { return member{&s, etcd.MemberStatus{Err: untrusted}} }
 	for _, tc := range []struct {
 		name    string
 		members []member
@@ -68,10 +69,10 @@ func TestQuorum(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r := newRestoration(&Options{Cluster: "dcs", Fenced: tc.fenced})
-			o := &observation{states: map[string]State{}, errs: map[string]error{}, healthy: tc.healthy}
+			o := &observation{states: map[string]hostapi.State{}, errs: map[string]error{}, healthy: tc.healthy}
 			for i, m := range tc.members {
 				name := string(rune('a' + i))
-				r.Members = append(r.Members, Placed{Name: name, ClientURL: name})
+				r.Members = append(r.Members, hostapi.Placed{Name: name, ClientURL: name})
 				m.status.Endpoint = name
 				o.statuses = append(o.statuses, m.status)
 				if m.host == nil {
@@ -97,24 +98,25 @@ func TestQuorum(t *testing.T) {
 
 // An etcd that is going to be started again is waited for, unless its host shows that this start cannot lead to a vote.
 func TestWaitForARestart(t *testing.T) {
-	written, joins := time.Now(), &Flags{InitialState: "existing"}
+	written, joins := time.Now(), &hostapi.Flags{InitialState: "existing"}
 	late := &etcd.Termination{Fault: etcd.FaultData, IsLate: true}
 	for name, test := range map[string]struct {
-		host      State
+		host      hostapi.State
 		isAwaited bool
 	}{
-		"it has failed on its data": {State{LastWrite: written, LastEnd: &etcd.Termination{Fault: etcd.FaultData}}, false},
-		"it has served before that": {State{LastWrite: written, LastEnd: late}, true},
-		"its port was taken": {State{LastWrite: written, LastEnd: &etcd.Termination{Fault: etcd.FaultMachine}},
+		"it has failed on its data": {hostapi.State{LastWrite: written, LastEnd: &etcd.Termination{Fault: etcd.FaultData}},
+			false},
+		"it has served before that": {hostapi.State{LastWrite: written, LastEnd: late}, true},
+		"its port was taken": {hostapi.State{LastWrite: written, LastEnd: &etcd.Termination{Fault: etcd.FaultMachine}},
 			true},
-		"its end is unknown":           {State{LastWrite: written, Flags: joins}, true},
-		"it must join without a log":   {State{Flags: joins}, false},
-		"it will start an empty etcd":  {State{Flags: &Flags{InitialState: "new"}}, true},
-		"its data dir may not be read": {State{Flags: joins, Unseen: true}, true},
+		"its end is unknown":           {hostapi.State{LastWrite: written, Flags: joins}, true},
+		"it must join without a log":   {hostapi.State{Flags: joins}, false},
+		"it will start an empty etcd":  {hostapi.State{Flags: &hostapi.Flags{InitialState: "new"}}, true},
+		"its data dir may not be read": {hostapi.State{Flags: joins, Unseen: true}, true},
 	} {
 		test.host.Active, test.host.Exits = true, 1
-		o := &observation{states: map[string]State{"a": test.host}}
-		voters := decide.Voters{o.voterOf(Placed{Name: "a"})}
+		o := &observation{states: map[string]hostapi.State{"a": test.host}}
+		voters := decide.Voters{o.voterOf(hostapi.Placed{Name: "a"})}
 		if voters.MayElect() != test.isAwaited || voters.Quorum() != decide.QuorumNo {
 			t.Errorf("%s: %+v", name, voters[0])
 		}
@@ -124,17 +126,17 @@ func TestWaitForARestart(t *testing.T) {
 // The cluster's own list of members decides, also where the configuration names others.
 func TestListedMembers(t *testing.T) {
 	r := newRestoration(&Options{Cluster: "dcs"})
-	o := &observation{states: map[string]State{}}
+	o := &observation{states: map[string]hostapi.State{}}
 	for i := range 3 {
 		name := fmt.Sprintf("m%d", i+1)
 		r.Members = append(r.Members,
-			Placed{Name: name, PeerURL: fmt.Sprintf("http://127.0.0.1:%d", 1001+i),
+			hostapi.Placed{Name: name, PeerURL: fmt.Sprintf("http://127.0.0.1:%d", 1001+i),
 				ClientURL: name})
-		o.states[name] = State{}
+		o.states[name] = hostapi.State{}
 	}
-	replaced := ListedMember{Name: "m1", PeerURLs: []string{"http://127.0.0.2:1001"}}
-	same := ListedMember{Name: "m3", PeerURLs: []string{"http://localhost:1003"}}
-	other := ListedMember{Name: "n2", PeerURLs: []string{"http://127.0.0.2:1002"}}
+	replaced := hostapi.ListedMember{Name: "m1", PeerURLs: []string{"http://127.0.0.2:1001"}}
+	same := hostapi.ListedMember{Name: "m3", PeerURLs: []string{"http://localhost:1003"}}
+	other := hostapi.ListedMember{Name: "n2", PeerURLs: []string{"http://127.0.0.2:1002"}}
 	if at := r.fleet.configuredAs(t.Context(), replaced); at != nil {
 		t.Errorf("a machine that took over the name m1 is taken for %s", at.PeerURL)
 	}
@@ -142,7 +144,7 @@ func TestListedMembers(t *testing.T) {
 		t.Errorf("m3 under another name of its host is %v", at)
 	}
 	unknown := func(name string) decide.Voter { return decide.Voter{Name: name, Quorum: decide.QuorumUnknown} }
-	o.last = &memberList{from: "backup b1", members: []ListedMember{replaced, other, same},
+	o.last = &memberList{from: "backup b1", members: []hostapi.ListedMember{replaced, other, same},
 		quorum: map[string]decide.Voter{"m1": unknown("m1"), "n2": unknown("n2")}}
 	refused := refusalsOf(t, r, o)
 	if len(refused) != 1 || refused[0].Flag != "--fenced m1 --fenced n2" {

@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // This file turns the data dir of a member into a database, on a copy.
@@ -119,7 +120,7 @@ func overwrite(ctx context.Context, dst *os.File, path string) (err error) {
 func (dr *diskReader) fetchDB(ctx context.Context, s history.Disk, dst *os.File, progress func(int64)) error {
 	m := dr.member(s.Name)
 	if s.Server == nil {
-		return m.On.Fetch(ctx, FetchRequest{Member: m.Member, Before: s.KeptBy, Running: s.Running},
+		return m.On.Fetch(ctx, hostapi.FetchRequest{Member: m.Member, Before: s.KeptBy, Running: s.Running},
 			progressWriter{dst, progress})
 	}
 	connect := func() (*etcd.Client, error) { return dr.Connect([]string{m.ClientURL}) }
@@ -141,7 +142,7 @@ func (dr *diskReader) stageLog(ctx context.Context, s history.Disk, db *os.File,
 	read, write := io.Pipe()
 	fetched := make(chan error, 1)
 	go func() {
-		err := m.On.Fetch(ctx, FetchRequest{Member: m.Member, Before: s.KeptBy, Log: true, After: at}, write)
+		err := m.On.Fetch(ctx, hostapi.FetchRequest{Member: m.Member, Before: s.KeptBy, Log: true, After: at}, write)
 		write.CloseWithError(err)
 		fetched <- err
 	}()
@@ -154,7 +155,7 @@ func (dr *diskReader) stageLog(ctx context.Context, s history.Disk, db *os.File,
 }
 
 // writerOf describes the etcd that wrote the survivor's log. That of kept dirs may have been updated since.
-func writerOf(ctx context.Context, m Placed, s history.Disk) dbfile.Writer {
+func writerOf(ctx context.Context, m hostapi.Placed, s history.Disk) dbfile.Writer {
 	return dbfile.Writer{ClusterVersion: s.Log.Version, Version: func() string {
 		if s.Server != nil {
 			return s.Server.Version
@@ -162,7 +163,7 @@ func writerOf(ctx context.Context, m Placed, s history.Disk) dbfile.Writer {
 		if s.KeptBy != "" {
 			return ""
 		}
-		host, _ := m.On.Inspect(ctx, InspectRequest{Member: m.Member, Deep: true}) // without an answer, it is unknown
+		host, _ := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, Deep: true}) // without an answer, it is unknown
 		return host.Version
 	}}
 }
@@ -244,7 +245,7 @@ func (dr *diskReader) salvage(ctx context.Context, src *databaseSource, s histor
 	}
 	defer log.Close()
 	m := dr.member(s.Name)
-	if err := m.On.Fetch(ctx, FetchRequest{Member: m.Member, Before: s.KeptBy, Log: true}, log); err != nil {
+	if err := m.On.Fetch(ctx, hostapi.FetchRequest{Member: m.Member, Before: s.KeptBy, Log: true}, log); err != nil {
 		return result, err
 	}
 	backups := history.LoadFinder(ctx, dr.backupRepository(), dr.Now())

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -78,14 +79,15 @@ func TestLaterWritesProveNoRPO(t *testing.T) {
 
 // A member that was started empty has forgotten what it had acknowledged, so it is no witness for RPO 0.
 func TestEmptyMemberClosesNoGap(t *testing.T) {
-	r := newRestoration(&Options{Members: make([]Placed, 3)})
+	r := newRestoration(&Options{Members: make([]hostapi.Placed, 3)})
 	for revision, wantGap := range map[int64]bool{1: true, 5: false} {
 		if gap := r.disks.describeGap([]history.Disk{{Revision: 8}, {Revision: revision}}); (gap != "") != wantGap {
 			t.Errorf("beside revision %d, the gap is %q", revision, gap)
 		}
 	}
-	p := Plan{Source: Source{Kind: "survivor"}, Members: []Member{{Name: "m1"}, {Name: "m2"}}, Without: []string{"m3"},
-		Disks: map[string]RaftLog{"m1": {DBRevision: 8}, "m2": {DBRevision: 8}}}
+	p := Plan{Source: Source{Kind: "survivor"}, Members: []hostapi.Member{{Name: "m1"}, {Name: "m2"}},
+		Without: []string{"m3"},
+		Disks:   map[string]hostapi.RaftLog{"m1": {DBRevision: 8}, "m2": {DBRevision: 8}}}
 	if _, basis := p.lostUntil(); !strings.Contains(basis, "unless m3, whose data was not read") {
 		t.Errorf("the basis of the RPO is %q", basis)
 	}
@@ -93,8 +95,9 @@ func TestEmptyMemberClosesNoGap(t *testing.T) {
 
 // Two members have started empty, and serve. Their disks show all that has changed since the plan.
 func TestIdleClusterHidesNoChange(t *testing.T) {
-	old, empty := RaftLog{ClusterID: "1", Change: 900, DBRevision: 800}, RaftLog{ClusterID: "2", Change: 9, DBRevision: 5}
-	p := Plan{Disks: map[string]RaftLog{"m1": old, "m2": empty, "m3": empty}}
+	old, empty := hostapi.RaftLog{ClusterID: "1", Change: 900, DBRevision: 800},
+		hostapi.RaftLog{ClusterID: "2", Change: 9, DBRevision: 5}
+	p := Plan{Disks: map[string]hostapi.RaftLog{"m1": old, "m2": empty, "m3": empty}}
 	written := history.RaftLog{ClusterID: "2", Change: 12}
 	disks := []history.Disk{{Name: "m1", Log: history.RaftLog(old)}, {Name: "m2", Log: written},
 		{Name: "m3", Log: written}}

@@ -20,6 +20,7 @@ import (
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // An account contains what etcd acknowledged.
@@ -455,11 +456,11 @@ func TestSurvivorThatRestartedEmpty(t *testing.T) {
 }
 
 // crashLoop is a host whose service starts etcd again and again.
-type crashLoop struct{ restore.Host }
+type crashLoop struct{ hostapi.Host }
 
-func (h crashLoop) Inspect(ctx context.Context, req restore.InspectRequest) (restore.State, error) {
+func (h crashLoop) Inspect(ctx context.Context, req hostapi.InspectRequest) (hostapi.State, error) {
 	s, err := h.Host.Inspect(ctx, req)
-	s.Active, s.Exits = true, restore.EndsAgain
+	s.Active, s.Exits = true, hostapi.EndsAgain
 	return s, err
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -36,7 +37,7 @@ func TestFailedComparisonProvesNothing(t *testing.T) {
 func TestRevertedDisksProveNothing(t *testing.T) {
 	for revision, want := range map[int64]bool{1: false, 20: false, 50: true} {
 		p := Plan{Source: Source{Kind: "store", Revision: 50}, Effect: &history.RestoreEffect{},
-			Disks: map[string]RaftLog{"m1": {DBRevision: revision}}}
+			Disks: map[string]hostapi.RaftLog{"m1": {DBRevision: revision}}}
 		if got := p.isComplete(); got != want {
 			t.Errorf("beside a disk at revision %d, the source counts as complete: %t", revision, got)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -154,13 +155,13 @@ func (fl *fleet) addKeysOfStopped(ctx context.Context, hosts map[string]kube.Con
 }
 
 // readKeyFiles returns a machine's versions of the stored encryption configurations, or nil if they are unknown.
-func readKeyFiles(ctx context.Context, m Placed, stored kube.FileSet) kube.FileSet {
+func readKeyFiles(ctx context.Context, m hostapi.Placed, stored kube.FileSet) kube.FileSet {
 	found := kube.FileSet{}
 	for path, data := range stored {
 		if len(kube.FileSet{path: data}.Keys()) == 0 {
 			continue
 		}
-		s, err := m.On.Inspect(ctx, InspectRequest{Member: m.Member, File: path})
+		s, err := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, File: path})
 		if err != nil || s.File == nil {
 			return nil
 		}
@@ -180,13 +181,14 @@ const (
 )
 
 // inspectControlPlaneOn returns the states of the machines that answer, and the errors of the others, by name.
-func inspectControlPlaneOn(ctx context.Context, machines []Placed) (map[string]State, map[string]error) {
+func inspectControlPlaneOn(ctx context.Context, machines []hostapi.Placed,
+) (map[string]hostapi.State, map[string]error) {
 	ctx, cancel := timeout.Limit(ctx, controlPlaneTimeout, fmt.Errorf("no answer for %s", controlPlaneTimeout))
 	defer cancel()
-	states, errs := map[string]State{}, map[string]error{}
+	states, errs := map[string]hostapi.State{}, map[string]error{}
 	var mu sync.Mutex
-	_ = each(ctx, machines, func(ctx context.Context, _ int, m Placed) error {
-		s, err := m.On.Inspect(ctx, InspectRequest{Member: m.Member, ControlPlane: true})
+	_ = each(ctx, machines, func(ctx context.Context, _ int, m hostapi.Placed) error {
+		s, err := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, ControlPlane: true})
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {

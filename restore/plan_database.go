@@ -18,6 +18,7 @@ import (
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -158,7 +159,7 @@ func (pr *preparer) editDatabase(ctx context.Context, plan *Plan, p *preparedFil
 	}
 	pr.Progress.Start("edit", report.Size)
 	var disk errgroup.Group
-	if slices.ContainsFunc(plan.Members, func(m Member) bool { return m.Host == HostLocal }) {
+	if slices.ContainsFunc(plan.Members, func(m hostapi.Member) bool { return m.Host == hostapi.HostLocal }) {
 		o.Syncs = &disk
 	}
 	result, err := pr.rebuildFile(ctx, p, o, &disk)
@@ -200,7 +201,7 @@ func (pr *preparer) rebuildFile(ctx context.Context, p *preparedFile, o dbfile.P
 	}
 	result.Leases = slices.Concat(result.Leases, o.ShortLeases, leasesOf(o.NewLeases))
 	pr.predict(ctx, p, result.Revision)
-	if result.Checksum, result.Size, err = ChecksumOf(ctx, p.path); err != nil {
+	if result.Checksum, result.Size, err = hostapi.ChecksumOf(ctx, p.path); err != nil {
 		return nil, fmt.Errorf("read the prepared database: %w", err)
 	}
 	return result, nil

@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -265,7 +266,7 @@ func (ga *gatherer) findMembers(ctx context.Context, history *storedHistory, o *
 		return
 	}
 	ga.fleet.listed = len(o.last.members)
-	var unknown []ListedMember
+	var unknown []hostapi.ListedMember
 	for _, l := range o.last.members {
 		if ga.fleet.configuredAs(ctx, l) == nil {
 			unknown = append(unknown, l)

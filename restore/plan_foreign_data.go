@@ -9,6 +9,7 @@ import (
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -96,7 +97,7 @@ func (fl *fleet) describeForeignDisk(ctx context.Context, o *observation, joined
 // isEmptySuccessor reports whether the old machines are fenced, and the etcd of a member has never had a key. A package
 // has started it on a new machine, so its disk shows nothing about the cluster.
 func (fl *fleet) isEmptySuccessor(ctx context.Context, o *observation, name string) bool {
-	i := slices.IndexFunc(fl.Members, func(m Placed) bool { return m.Name == name })
+	i := slices.IndexFunc(fl.Members, func(m hostapi.Placed) bool { return m.Name == name })
 	if i < 0 || len(fl.answers.Fenced) == 0 {
 		return false
 	}
@@ -112,12 +113,12 @@ func (fl *fleet) isEmptySuccessor(ctx context.Context, o *observation, name stri
 }
 
 // hasKeylessDisk reports whether the disk of a member is proven never to have had a key. It reads each disk once.
-func (o *observation) hasKeylessDisk(ctx context.Context, m Placed) bool {
+func (o *observation) hasKeylessDisk(ctx context.Context, m hostapi.Placed) bool {
 	if isKeyless, wasRead := o.keyless[m.Name]; wasRead {
 		return isKeyless
 	}
 
-	s, err := m.On.Inspect(ctx, InspectRequest{Member: m.Member, Log: true})
+	s, err := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, Log: true})
 	if o.keyless == nil {
 		o.keyless = map[string]bool{}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -107,7 +108,7 @@ func TestForeign(t *testing.T) {
 				}}
 			}
 			r := newRestoration(&Options{Repository: repo,
-				Members: []Placed{{Name: "etcd1", PeerURL: here}}})
+				Members: []hostapi.Placed{{Name: "etcd1", PeerURL: here}}})
 			last := stored.Snaps[len(stored.Snaps)-1]
 			f := r.gatherer.findForeign(t.Context(), stored, &observation{}, history.ClusterOfBackup(repo.byID[last.ID]),
 				last.Line)

@@ -7,6 +7,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -15,7 +16,7 @@ import (
 type courier interface {
 	// ChooseMembers returns the members of the new cluster. ofSource are those that the source lists, and newest those
 	// of the newest backup. Both can be empty. Several peer URLs of a member are joined by commas.
-	ChooseMembers(ctx context.Context, ofSource, newest []catalog.Member) ([]Member, error)
+	ChooseMembers(ctx context.Context, ofSource, newest []catalog.Member) ([]hostapi.Member, error)
 	// FindAgents returns the agents for the keys of the source. They replace [Options].Agents, which select these keys.
 	FindAgents(keys agents.Reader) ([]agents.Configured, error)
 	// Deliver gets the complete plan, with the secrets of agents, and the path of its database. It may move the file.
@@ -77,7 +78,7 @@ func (pl *planner) completeHostless(ctx context.Context, plan *Plan, g *groundwo
 	if err := pl.completePlan(ctx, plan, g, p, db); err != nil {
 		return err
 	}
-	plan.Checks = append(plan.Checks, checkQuota("", State{}, plan.Prepared.Size))
+	plan.Checks = append(plan.Checks, checkQuota("", hostapi.State{}, plan.Prepared.Size))
 	return pl.preparer.awaitPrediction(ctx, plan, p)
 }
 

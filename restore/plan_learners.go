@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // This file has what a plan says about learners. No run drops or promotes one without that.
@@ -34,12 +35,12 @@ func (fl *fleet) checkDroppedLearners(ctx context.Context, o *observation) (chec
 }
 
 // checkRoomForLearner returns a failed check if the other learners of a cluster keep etcd from adding one for target.
-func (fl *fleet) checkRoomForLearner(ctx context.Context, target Member, o *observation,
+func (fl *fleet) checkRoomForLearner(ctx context.Context, target hostapi.Member, o *observation,
 	members []etcd.Member) []message.Finding {
 	var names, commands []string
 	etcdctl := fl.Etcdctl + " --endpoints " + o.servingBeside(target)[0] + " member "
 	for _, m := range members {
-		if !m.IsLearner || target.is(m) {
+		if !m.IsLearner || target.Is(m) {
 			continue
 		}
 		names = append(names, labelOf(m))
@@ -63,7 +64,7 @@ func (fl *fleet) checkRoomForLearner(ctx context.Context, target Member, o *obse
 
 // findLearnerLimit returns the lowest --max-learners that the hosts show, or etcd's default.
 func (fl *fleet) findLearnerLimit(ctx context.Context) int {
-	states, _, _ := inspectMembers(ctx, fl.Members, InspectRequest{Deep: true})
+	states, _, _ := inspectMembers(ctx, fl.Members, hostapi.InspectRequest{Deep: true})
 	limit := math.MaxInt
 	for _, s := range states {
 		if s.Flags != nil {

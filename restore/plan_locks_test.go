@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // lockedState has a registration and a lock, under one lease of 90 s.
@@ -76,9 +77,10 @@ func TestALiveDrillKeepsLocksThatItsPlanDidNotSee(t *testing.T) {
 }
 
 func TestAServingMemberProvesNoDowntime(t *testing.T) {
-	o := observation{states: map[string]State{"a": {StoppedSeconds: 600}, "b": {StoppedSeconds: 300}, "c": {}}}
-	for want, flags := range map[int64]*Flags{300: {Complete: true}, 282: {ElectionTimeout: 10 * time.Second}, 292: nil} {
-		o.states["c"] = State{Flags: flags}
+	o := observation{states: map[string]hostapi.State{"a": {StoppedSeconds: 600}, "b": {StoppedSeconds: 300}, "c": {}}}
+	for want, flags := range map[int64]*hostapi.Flags{300: {Complete: true}, 282: {ElectionTimeout: 10 * time.Second},
+		292: nil} {
+		o.states["c"] = hostapi.State{Flags: flags}
 		if got := o.provenDowntime(3); got != want {
 			t.Errorf("beside a member without a quorum that has the settings %+v: %d s, want %d", flags, got, want)
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -164,7 +165,7 @@ func (pl *planner) planSource(ctx context.Context, plan *Plan, g *groundwork, ch
 	plan.Checks = slices.Concat(pl.fleet.checkUnconfigured(ctx, o), pl.fleet.checkHosts(o), pl.fleet.checkHooks(o),
 		pl.fleet.checkOldCluster(ctx), pl.fleet.checkDroppedLearners(ctx, o))
 	for _, c := range plan.Checks {
-		if (c.Name == ServiceCheck || c.Name == learnersCheck) && c.Severity == message.Warning {
+		if (c.Name == hostapi.ServiceCheck || c.Name == learnersCheck) && c.Severity == message.Warning {
 			pl.warnIfUnseen(c.Subject + ": " + c.What)
 		}
 	}
@@ -246,7 +247,7 @@ const oldestVersion = "3.4.0"
 func (pl *planner) checkVersion(plan *Plan, o *observation, src *databaseSource) message.Finding {
 	version, check, err := pl.fleet.findVersion(o, src)
 	if err != nil {
-		return message.Finding{Name: versionCheck, Severity: message.Critical, What: err.Error()}
+		return message.Finding{Name: VersionCheck, Severity: message.Critical, What: err.Error()}
 	}
 	if plan.TargetVersion = version; lessVersion(version, oldestVersion) {
 		check.Severity = message.Critical
@@ -343,7 +344,7 @@ func (p *Plan) raiseRevision(o *observation, database int64) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.states)) {
 		if j := o.states[name].Journal; j != nil && j.Run != p.Run {
-			add(j.Plan.TargetRevision, "run "+j.Run)
+			add(planOf(j).TargetRevision, "run "+j.Run)
 		}
 	}
 	var disks []history.Disk

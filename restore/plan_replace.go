@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // planReplace plans the replacement, from the cluster and the member's host.
@@ -59,7 +60,7 @@ func (pl *planner) planReplace(ctx context.Context, name string) (Plan, error) {
 		return plan, err
 	}
 	checks = append(checks, data...)
-	isServingTarget := func(m etcd.Member) bool { return pl.member(name).is(m) && o.serves(m.ID) }
+	isServingTarget := func(m etcd.Member) bool { return pl.member(name).Is(m) && o.serves(m.ID) }
 	facts := decide.Facts{Cluster: decide.Cluster{Revision: o.servedRevision()}, Replacement: &decide.Replacement{
 		Serves:  servesOld || slices.ContainsFunc(members, isServingTarget),
 		Forcing: pl.findForcing(o, others),
@@ -96,7 +97,7 @@ func (pl *planner) checkReplacement(plan *Plan, o *observation, members []etcd.M
 	rep := plan.Replace
 	for _, m := range members {
 		switch {
-		case target.is(m):
+		case target.Is(m):
 			if rep.OldID = etcd.HexID(m.ID); m.IsLearner {
 				add(message.Warning, learnersCheck, "the learner %s becomes a voter, and counts for the quorum", target.Name)
 				pl.warnIfUnseen(checks[len(checks)-1].What)
@@ -109,13 +110,13 @@ func (pl *planner) checkReplacement(plan *Plan, o *observation, members []etcd.M
 		}
 	}
 	quorum := history.Majority(len(rep.Voters))
-	isVoter := slices.ContainsFunc(members, func(m etcd.Member) bool { return target.is(m) && !m.IsLearner })
+	isVoter := slices.ContainsFunc(members, func(m etcd.Member) bool { return target.Is(m) && !m.IsLearner })
 	switch {
 	case len(rep.Voters) == 0:
-		add(message.Critical, quorumCheck, "%s is the only member: a restore rebuilds it: %s", target.Name,
+		add(message.Critical, QuorumCheck, "%s is the only member: a restore rebuilds it: %s", target.Name,
 			pl.commandLine("restore"))
 	case len(rep.Serving) < quorum:
-		add(message.Critical, quorumCheck,
+		add(message.Critical, QuorumCheck,
 			"without %s the cluster has %d voting members, of which %d serve (%s), and %d are "+
 				"needed: bring one back first",
 			target.Name, len(rep.Voters), len(rep.Serving), strings.Join(rep.Serving, ", "), quorum)
@@ -124,11 +125,11 @@ func (pl *planner) checkReplacement(plan *Plan, o *observation, members []etcd.M
 		if len(rep.Serving) == len(rep.Voters) {
 			remedy = "write a third one under members in the configuration, and add it first: " + pl.replaceCommand("NAME")
 		}
-		add(message.Critical, quorumCheck,
+		add(message.Critical, QuorumCheck,
 			"the cluster would lose its quorum when %s stops, with %d of %d voting members left: %s",
 			target.Name, len(rep.Serving), len(rep.Voters)+1, remedy)
 	default:
-		add(message.OK, quorumCheck, "without %s, %d of %d voting members serve, the quorum is %d; until the new one "+
+		add(message.OK, QuorumCheck, "without %s, %d of %d voting members serve, the quorum is %d; until the new one "+
 			"has its vote %d more may be lost",
 			target.Name, len(rep.Serving), len(rep.Voters), quorum, len(rep.Serving)-quorum)
 		checks = append(checks, pl.fleet.checkAdditionRule(target.Member, o, members))
@@ -143,7 +144,7 @@ func (pl *planner) checkReplacement(plan *Plan, o *observation, members []etcd.M
 
 // checkJoiningVersion fails a member whose etcd has an older minor version than all that stay. The cluster takes the
 // lowest version of its members, and an older etcd exits when it joins.
-func checkJoiningVersion(o *observation, target Member) []message.Finding {
+func checkJoiningVersion(o *observation, target hostapi.Member) []message.Finding {
 	others, lowest := o.servingBeside(target), ""
 	for _, s := range o.statuses {
 		version := cmp.Or(s.Downgrade, s.Version)
@@ -156,13 +157,13 @@ func checkJoiningVersion(o *observation, target Member) []message.Finding {
 	if own == "" || !lessVersion(minor(own), minor(lowest)) {
 		return nil
 	}
-	return []message.Finding{{Name: versionCheck, Subject: target.Name, Severity: message.Critical,
+	return []message.Finding{{Name: VersionCheck, Subject: target.Name, Severity: message.Critical,
 		What: fmt.Sprintf("etcd %s cannot join a cluster of etcd %s: install %[2]s on that machine", own, minor(lowest))}}
 }
 
 // checkNoSpace finds a NOSPACE alarm, under which the new member gets a full database, and no write can prove it. The
 // check only warns if the data of the members may differ, because defrag must wait until that has ended.
-func (pl *planner) checkNoSpace(o *observation, target Member) []message.Finding {
+func (pl *planner) checkNoSpace(o *observation, target hostapi.Member) []message.Finding {
 	others := o.servingBeside(target)
 	isFull := func(s etcd.MemberStatus) bool { return s.KnowsNoSpace() && slices.Contains(others, s.Endpoint) }
 	if !slices.ContainsFunc(o.statuses, isFull) {
@@ -196,7 +197,7 @@ func (pl *planner) checkData(ctx context.Context, o *observation, members []etcd
 	}
 	defer func() { _ = c.Close() }() // only reads
 	d := c.CompareData(ctx, o.statuses)
-	isTarget := func(s etcd.MemberStatus) bool { return pl.targets()[0].is(memberOf(members, s.MemberID)) }
+	isTarget := func(s etcd.MemberStatus) bool { return pl.targets()[0].Is(memberOf(members, s.MemberID)) }
 	outvoted := slices.ContainsFunc(d.Outvoted, isTarget)
 	for _, s := range d.Outvoted {
 		if !isTarget(s) && (!outvoted || s.IsLeader()) {
@@ -215,7 +216,7 @@ func (pl *planner) checkData(ctx context.Context, o *observation, members []etcd
 	}
 	for _, a := range o.statuses[i].Alarms { // if the data shows nothing, the alarm is all that is known
 		m := memberOf(members, a.MemberID)
-		if a.Type == etcd.AlarmCorrupt && !outvoted && m.ID != 0 && !pl.targets()[0].is(m) {
+		if a.Type == etcd.AlarmCorrupt && !outvoted && m.ID != 0 && !pl.targets()[0].Is(m) {
 			return failed("member %s has a CORRUPT alarm: its data differs from the others', and the new member "+
 				"could get the wrong one; replace that member first", labelOf(m))
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // This file has what the plan of a replacement needs to know of the other members.
@@ -22,21 +23,21 @@ const othersPatience = 20 * time.Second
 
 // inspectOthers inspects the hosts of the other members that serve. It returns a check for each that does not answer.
 func (pl *planner) inspectOthers(ctx context.Context,
-	o *observation) (states map[string]State, unseen []message.Finding) {
-	others := slices.DeleteFunc(except(pl.Members, []string{pl.targets()[0].Name}), func(m Placed) bool {
+	o *observation) (states map[string]hostapi.State, unseen []message.Finding) {
+	others := slices.DeleteFunc(except(pl.Members, []string{pl.targets()[0].Name}), func(m hostapi.Placed) bool {
 		return !slices.Contains(o.healthy, m.ClientURL)
 	})
-	found, errs := make([]State, len(others)), make([]error, len(others))
+	found, errs := make([]hostapi.State, len(others)), make([]error, len(others))
 	ctx, cancel := timeout.Limit(ctx, othersPatience, errors.New("its host has not answered in time"))
 	defer cancel()
-	_ = each(ctx, others, func(ctx context.Context, i int, m Placed) error {
-		found[i], errs[i] = m.On.Inspect(ctx, InspectRequest{Member: m.Member, Deep: true})
+	_ = each(ctx, others, func(ctx context.Context, i int, m hostapi.Placed) error {
+		found[i], errs[i] = m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, Deep: true})
 		return nil
 	})
-	states = map[string]State{}
+	states = map[string]hostapi.State{}
 	for i, m := range others {
 		if states[m.Name] = found[i]; errs[i] != nil {
-			unseen = append(unseen, message.Finding{Name: FlagsCheck, Subject: m.Name, Severity: message.UnknownSeverity,
+			unseen = append(unseen, message.Finding{Name: hostapi.FlagsCheck, Subject: m.Name, Severity: message.UnknownSeverity,
 				What: fmt.Sprintf("not searched for force-new-cluster: %v", errs[i])})
 		}
 	}
@@ -45,7 +46,7 @@ func (pl *planner) inspectOthers(ctx context.Context,
 
 // keepCurrentCluster leaves only the cluster that counts in o, if several serve. The diagnosis decides which one that
 // is. servesOld reports that the member to replace serves a cluster which a restore has replaced.
-func (pl *planner) keepCurrentCluster(ctx context.Context, o *observation, others map[string]State) (
+func (pl *planner) keepCurrentCluster(ctx context.Context, o *observation, others map[string]hostapi.State) (
 	servesOld bool, err error) {
 	var f diagnosis.Facts
 	for _, m := range pl.Members {
@@ -79,7 +80,7 @@ func (pl *planner) findOutsiders(o *observation, clusterID uint64, members []etc
 	for _, m := range except(pl.Members, []string{pl.targets()[0].Name}) {
 		id := o.clusterAt(m.ClientURL)
 		isOfOther := slices.Contains(o.outside, m.ClientURL) || id != "" && id != etcd.HexID(clusterID)
-		if isOfOther || id == "" && !slices.ContainsFunc(members, m.is) {
+		if isOfOther || id == "" && !slices.ContainsFunc(members, m.Is) {
 			names = append(names, m.Name)
 		}
 	}
@@ -87,7 +88,7 @@ func (pl *planner) findOutsiders(o *observation, clusterID uint64, members []etc
 }
 
 // findForcing returns [decide.Replacement].Forcing.
-func (pl *planner) findForcing(o *observation, others map[string]State) (forcing []decide.Setting) {
+func (pl *planner) findForcing(o *observation, others map[string]hostapi.State) (forcing []decide.Setting) {
 	for _, m := range pl.Members {
 		if where := findForceNewCluster(others[m.Name]); where != "" && slices.Contains(o.healthy, m.ClientURL) {
 			forcing = append(forcing, decide.Setting{Name: m.Name, Where: where})

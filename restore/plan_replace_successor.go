@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/internal/etcd"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // This file lets a new machine take the place of a lost member that had another name.
@@ -13,7 +14,9 @@ import (
 func (fl *fleet) findVacancies(o *observation, members []etcd.Member) (vacant []etcd.Member) {
 	target := fl.targets()[0]
 	for _, m := range members {
-		isKnown := func(known Placed) bool { return known.Name == m.Name || known.Name != target.Name && known.is(m) }
+		isKnown := func(known hostapi.Placed) bool {
+			return known.Name == m.Name || known.Name != target.Name && known.Is(m)
+		}
 		if !m.IsLearner && m.Name != "" && !o.serves(m.ID) && !slices.ContainsFunc(fl.Members, isKnown) {
 			vacant = append(vacant, m)
 		}
@@ -26,7 +29,7 @@ func (fl *fleet) findVacancies(o *observation, members []etcd.Member) (vacant []
 func (pl *planner) planSuccession(rep *Replace, o *observation, members []etcd.Member) (others []etcd.Member,
 	vacant []string, err error) {
 	vacancies, fenced := pl.fleet.findVacancies(o, members), pl.answers.Fenced
-	own := slices.IndexFunc(members, pl.targets()[0].is)
+	own := slices.IndexFunc(members, pl.targets()[0].Is)
 	if len(fenced) == 0 && own >= 0 {
 		return members, nil, nil
 	}

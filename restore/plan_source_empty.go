@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -63,14 +64,14 @@ func (ga *gatherer) findRemains(ctx context.Context, history *storedHistory) (*d
 	if history.Unlisted() != nil {
 		left.StoreError = history.Unlisted().Error()
 	}
-	states, errs, err := inspectMembers(ctx, ga.Members, InspectRequest{Log: true})
+	states, errs, err := inspectMembers(ctx, ga.Members, hostapi.InspectRequest{Log: true})
 	for _, m := range ga.Members {
 		s := states[m.Name]
 		one := decide.MemberRemains{Name: m.Name, KeptBy: s.Kept}
 		switch {
 		case errs[m.Name] != nil:
 			one.Error = errs[m.Name].Error()
-		case s.Log != nil && s.Log.disk().IsProvenBlank():
+		case s.Log != nil && s.Log.Disk().IsProvenBlank():
 		case s.Exists || s.Log != nil:
 			one.DataDir = s.DataDir
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -99,10 +100,10 @@ func (r *restoration) abandonHeld(ctx context.Context, h catalog.Hold, begun tim
 	plan := Plan{Format: planFormat, Run: h.Run, Kind: PlanReplace, Cluster: r.Cluster, Started: h.Started,
 		Replace: &Replace{Member: h.Member}}
 	for _, m := range r.on(h.Member).targets() {
-		plan.Members = []Member{m.Member}
+		plan.Members = []hostapi.Member{m.Member}
 		if slices.Contains(r.without, m.Name) {
 			plan.Lost = []string{m.Name}
-		} else if _, err := m.On.Inspect(ctx, InspectRequest{Member: m.Member}); err != nil {
+		} else if _, err := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member}); err != nil {
 			without := message.Repeat(message.Flag{Name: "--without", Value: m.Name}).OnlyIf("the run is dead")
 			return Report{}, &message.Error{Err: fmt.Errorf("run %s replaces %s, whose host does not answer: %w",
 				h.Run, m.Name, err), Offer: message.Of(message.After("bring it back"), without)}

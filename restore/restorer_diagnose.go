@@ -10,6 +10,7 @@ import (
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // gatherFacts reads the disks, and asks the raft logs and the agents what the diagnosis needs of them.
@@ -50,7 +51,7 @@ func (r *restoration) readEntries(ctx context.Context, f *diagnosis.Facts) {
 	}
 	m, entries := r.member(name), map[uint64]diagnosis.Entry{}
 	for _, index := range indexes {
-		s, err := m.On.Inspect(ctx, InspectRequest{Member: m.Member, Log: true, Entry: index})
+		s, err := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, Log: true, Entry: index})
 		switch {
 		case err != nil || s.Log == nil || s.Log.Problem != "":
 		case s.EntrySum == nil:
@@ -73,7 +74,7 @@ func (r *restoration) findWaysBack(ctx context.Context, h *history.History, o *o
 }
 
 // describeMember returns what the etcd of a configured member has shown, from here and on its host.
-func (o *observation) describeMember(m Placed) diagnosis.Member {
+func (o *observation) describeMember(m hostapi.Placed) diagnosis.Member {
 	seen := o.here.MemberAt(m.ClientURL)
 	s, isReached := o.states[m.Name]
 	if _, isOfOther := o.states[seen.Name]; isOfOther && seen.Name != m.Name && isReached && s.Stopped() {
@@ -112,7 +113,7 @@ func (fl *fleet) describeUnconfigured(o *observation) (members []diagnosis.Membe
 		switch v := o.last.quorum[name]; {
 		case v.Quorum == decide.QuorumYes:
 			m.Answer = diagnosis.Serves
-		case slices.ContainsFunc(fl.Members, func(known Placed) bool { return known.Name == name }):
+		case slices.ContainsFunc(fl.Members, func(known hostapi.Placed) bool { return known.Name == name }):
 			continue
 		case v.Electing:
 			m.Answer = diagnosis.NoLeader

@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // errSlowHost means that a diagnosis has not waited for a host any longer.
@@ -23,11 +24,11 @@ var errSlowHost = errors.New("its host has not answered in time")
 
 // A limitedHost cannot use up the time of a diagnosis, so that the other disks are still read.
 type limitedHost struct {
-	Host
+	hostapi.Host
 	isSlow atomic.Bool
 }
 
-func limitHosts(members []Placed) []Placed {
+func limitHosts(members []hostapi.Placed) []hostapi.Placed {
 	members = slices.Clone(members)
 	for i, m := range members {
 		members[i].On = &limitedHost{Host: m.On}
@@ -36,9 +37,9 @@ func limitHosts(members []Placed) []Placed {
 }
 
 // Inspect takes at most two thirds of the time that ctx has left. A host that has needed more is not asked again.
-func (h *limitedHost) Inspect(ctx context.Context, req InspectRequest) (State, error) {
+func (h *limitedHost) Inspect(ctx context.Context, req hostapi.InspectRequest) (hostapi.State, error) {
 	if h.isSlow.Load() {
-		return State{}, errSlowHost
+		return hostapi.State{}, errSlowHost
 	}
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
@@ -48,7 +49,7 @@ func (h *limitedHost) Inspect(ctx context.Context, req InspectRequest) (State, e
 	state, err := h.Host.Inspect(ctx, req)
 	if err != nil && errors.Is(context.Cause(ctx), errSlowHost) {
 		h.isSlow.Store(true)
-		return State{}, errSlowHost
+		return hostapi.State{}, errSlowHost
 	}
 	return state, err
 }
@@ -87,7 +88,7 @@ func (r *restoration) readDisks(ctx context.Context, g *groundwork) (map[string]
 }
 
 // nameVoters returns the names of listed members, as the configuration has them.
-func (fl *fleet) nameVoters(ctx context.Context, listed []ListedMember) (names []string) {
+func (fl *fleet) nameVoters(ctx context.Context, listed []hostapi.ListedMember) (names []string) {
 	for _, l := range listed {
 		if m := fl.configuredAs(ctx, l); m != nil {
 			l.Name = m.Name
@@ -100,11 +101,11 @@ func (fl *fleet) nameVoters(ctx context.Context, listed []ListedMember) (names [
 // addEnds inspects the members again that do not serve, and adds how their etcd has last ended. It may have done so
 // since the first inspection. If it runs, addEnds adds how it reaches its peers.
 func (fl *fleet) addEnds(ctx context.Context, o *observation) {
-	idle := slices.DeleteFunc(fl.targets(), func(m Placed) bool {
+	idle := slices.DeleteFunc(fl.targets(), func(m hostapi.Placed) bool {
 		_, isReached := o.states[m.Name]
 		return !isReached || slices.Contains(o.healthy, m.ClientURL)
 	})
-	states, _, _ := inspectMembers(ctx, idle, InspectRequest{End: true, Peers: true}) // no answer is unknown
+	states, _, _ := inspectMembers(ctx, idle, hostapi.InspectRequest{End: true, Peers: true}) // no answer is unknown
 	for name, s := range states {
 		now := o.states[name]
 		now.Active, now.StatusOutput, now.Exits, now.Running, now.Ports = s.Active, s.StatusOutput, s.Exits, s.Running,
@@ -115,7 +116,7 @@ func (fl *fleet) addEnds(ctx context.Context, o *observation) {
 }
 
 // describeMachine returns what the host of a member has shown.
-func (fl *fleet) describeMachine(ctx context.Context, o *observation, member Member, s State,
+func (fl *fleet) describeMachine(ctx context.Context, o *observation, member hostapi.Member, s hostapi.State,
 	disk diagnosis.Disk) *decide.Machine {
 	m := &decide.Machine{Name: s.Host, DataDir: s.DataDir, Kept: s.KeptOnFullest, Running: !s.Stopped(),
 		Status: s.StatusOutput, Exits: s.Exits, LastEnd: s.LastEnd, Damage: disk.Log.DBDamage, Start: describeStart(member),
@@ -144,8 +145,10 @@ func (fl *fleet) describeMachine(ctx context.Context, o *observation, member Mem
 }
 
 // findMissingFile returns [decide.Machine].Lacks. Files that are only looked for in the wrong place are not missing.
-func findMissingFile(s State, disk diagnosis.Disk) decide.MemberFile {
-	hasOtherSettings := slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.Check == FlagsCheck })
+func findMissingFile(s hostapi.State, disk diagnosis.Disk) decide.MemberFile {
+	hasOtherSettings := slices.ContainsFunc(s.Problems, func(p hostapi.Problem) bool {
+		return p.Check == hostapi.FlagsCheck
+	})
 	isMovedAway := len(s.Running) > 0 && !s.Exists && !s.Unseen // etcd names this place, and will soon look there
 	if s.Stopped() || s.OtherDir != "" || (hasOtherSettings && !isMovedAway) {
 		return ""
@@ -164,7 +167,7 @@ func findMissingFile(s State, disk diagnosis.Disk) decide.MemberFile {
 }
 
 // addHostProblems adds those problems of a host to its machine that a diagnosis needs.
-func addHostProblems(m *decide.Machine, member Member, s State, disk diagnosis.DiskState) {
+func addHostProblems(m *decide.Machine, member hostapi.Member, s hostapi.State, disk diagnosis.DiskState) {
 	for i, p := range s.Problems {
 		isRepeated := slices.Contains(s.Problems[:i], p) // several flags can name one file
 		lacksOrigin := s.Flags != nil && p.Origin != s.Flags.From
@@ -176,33 +179,33 @@ func addHostProblems(m *decide.Machine, member Member, s State, disk diagnosis.D
 			m.Settings = append(m.Settings, p.Detail)
 		case p.Check == decide.BootCheck:
 			m.Enable = message.QuoteCommand("systemctl", "enable", member.Service.Systemd)
-		case p.Warn && p.Check == ServiceCheck && member.Service.Start != "":
+		case p.Warn && p.Check == hostapi.ServiceCheck && member.Service.Start != "":
 			m.StartWarnings = append(m.StartWarnings, p.Detail)
 		case p.Warn:
 		case p.Check == decide.UnusedDataCheck:
 			m.UnusedData = p.Detail
-		case p.Check == TLSFilesCheck && !isRepeated:
+		case p.Check == hostapi.TLSFilesCheck && !isRepeated:
 			m.Certificates = append(m.Certificates, p.Detail)
 			m.TLSFiles = append(m.TLSFiles, p.TLSFile)
-		case p.Check == FlagsCheck && lacksOrigin:
+		case p.Check == hostapi.FlagsCheck && lacksOrigin:
 			m.Settings = append(m.Settings, p.Detail+" (see "+s.Flags.From+")")
-		case p.Check == FlagsCheck:
+		case p.Check == hostapi.FlagsCheck:
 			m.Settings = append(m.Settings, p.Detail)
 		}
 	}
 }
 
 // describeStart returns what a person does to start a member, or "" for the unit etcd and for commands of one's own.
-func describeStart(m Member) string {
+func describeStart(m hostapi.Member) string {
 	s := m.Service
 	switch m.ServiceKind() {
-	case ServiceStatefulSet:
+	case hostapi.ServiceStatefulSet:
 		return "let the StatefulSet run the pod " + strings.TrimPrefix(m.Host, kube.PodScheme)
-	case ServiceStaticPod:
+	case hostapi.ServiceStaticPod:
 		return "let the kubelet on " + m.Name + " run " + s.StaticPod
-	case ServiceDocker:
+	case hostapi.ServiceDocker:
 		return message.QuoteCommand("docker", "start", s.Docker) + " on " + m.Name
-	case ServiceSystemd:
+	case hostapi.ServiceSystemd:
 		if strings.TrimSuffix(s.Systemd, ".service") == "etcd" {
 			return ""
 		}
@@ -213,13 +216,13 @@ func describeStart(m Member) string {
 
 // addDamage has every page checked in the databases whose etcd is stopped, and adds what is wrong with them.
 func (fl *fleet) addDamage(ctx context.Context, disks []history.Disk) {
-	var unchecked []Placed
+	var unchecked []hostapi.Placed
 	for _, d := range disks {
 		if d.Server == nil && !d.IsDamaged() && d.Log.DBHash == "" {
 			unchecked = append(unchecked, fl.member(d.Name))
 		}
 	}
-	states, _, _ := inspectMembers(ctx, unchecked, InspectRequest{Log: true, Hash: true}) // no answer is unknown
+	states, _, _ := inspectMembers(ctx, unchecked, hostapi.InspectRequest{Log: true, Hash: true}) // no answer is unknown
 	for i, d := range disks {
 		if checked := states[d.Name].Log; checked != nil {
 			disks[i].Log.DBDamage, disks[i].Log.DBForeign = checked.DBDamage, checked.DBForeign
@@ -228,7 +231,7 @@ func (fl *fleet) addDamage(ctx context.Context, disks []history.Disk) {
 }
 
 // describeOpenRun returns a run with the command that finishes it, or nil unless it is unfinished.
-func describeOpenRun(cluster string, states map[string]State) *decide.OpenRun {
+func describeOpenRun(cluster string, states map[string]hostapi.State) *decide.OpenRun {
 	last := latest(states)
 	if last == nil || last.Ended {
 		return nil

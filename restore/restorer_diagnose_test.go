@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // surveyFacts returns the facts of a survey whose endpoints are the client URLs.
@@ -48,10 +49,10 @@ func diagnose(t *testing.T, r *restore.Restorer) (cause diagnosis.Cause, advice 
 }
 
 // A destroyedHost cannot be inspected.
-type destroyedHost struct{ restore.Host }
+type destroyedHost struct{ hostapi.Host }
 
-func (destroyedHost) Inspect(context.Context, restore.InspectRequest) (restore.State, error) {
-	return restore.State{}, os.ErrDeadlineExceeded
+func (destroyedHost) Inspect(context.Context, hostapi.InspectRequest) (hostapi.State, error) {
+	return hostapi.State{}, os.ErrDeadlineExceeded
 }
 
 // All members are stopped with their data, and one host after the other does not answer.
@@ -71,9 +72,9 @@ func TestDiagnosisOfUnreadDisks(t *testing.T) {
 }
 
 // startingHost shows its member as a restart policy has just started it, on a data dir that was lost.
-type startingHost struct{ restore.Host }
+type startingHost struct{ hostapi.Host }
 
-func (h startingHost) Inspect(ctx context.Context, req restore.InspectRequest) (restore.State, error) {
+func (h startingHost) Inspect(ctx context.Context, req hostapi.InspectRequest) (hostapi.State, error) {
 	s, err := h.Host.Inspect(ctx, req)
 	s.Exists, s.Active = true, true
 	return s, err
@@ -95,11 +96,11 @@ func TestDiagnosisOfStartingMember(t *testing.T) {
 
 // A returningHost shows its member as killed. Its service starts it when the host is asked for the quorum.
 type returningHost struct {
-	restore.Host
+	hostapi.Host
 	start func()
 }
 
-func (h returningHost) Inspect(ctx context.Context, req restore.InspectRequest) (restore.State, error) {
+func (h returningHost) Inspect(ctx context.Context, req hostapi.InspectRequest) (hostapi.State, error) {
 	if req.Ask {
 		h.start()
 	}

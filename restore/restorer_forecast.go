@@ -10,6 +10,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -34,10 +35,11 @@ func (f Forecast) Refusals(ctx context.Context) ([]message.Finding, error) {
 	o := Options{Cluster: f.Cluster, Repository: f.Repository,
 		Connect: func([]string) (*etcd.Client, error) { return nil, etcd.ErrUnreachable }}
 	o.setDefaults()
-	lost := &observation{states: map[string]State{}}
+	lost := &observation{states: map[string]hostapi.State{}}
 	for _, m := range f.Members {
-		o.Members = append(o.Members, Placed{Member: Member{Name: m.Name, PeerURL: strings.Join(m.PeerURLs, ",")}})
-		lost.states[m.Name] = State{}
+		o.Members = append(o.Members, hostapi.Placed{Member: hostapi.Member{Name: m.Name,
+			PeerURL: strings.Join(m.PeerURLs, ",")}})
+		lost.states[m.Name] = hostapi.State{}
 	}
 	r := (&Restorer{Options: o}).begin()
 	r.archive.create = f.Finder.Create

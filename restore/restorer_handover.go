@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // handoverLife is how long the answers of the hosts and the stores count as present.
@@ -29,7 +30,7 @@ func (h *Handover) swap(next *diagnosed) *diagnosed {
 
 // diagnosed is what a diagnosis has found in a cluster without a quorum.
 type diagnosed struct {
-	members []Member
+	members []hostapi.Member
 	seen    *observation // as probeMembers has returned it, and with its logs
 	at      time.Time
 	stores  *history.History
@@ -67,7 +68,7 @@ func (r *restoration) takeHandover() {
 	r.Options, r.archive.given = &o, d.stores
 }
 
-func (fl *fleet) targetMembers() (members []Member) {
+func (fl *fleet) targetMembers() (members []hostapi.Member) {
 	for _, m := range fl.targets() {
 		members = append(members, m.Member)
 	}

@@ -8,15 +8,16 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // An inspectedHost counts its inspections.
 type inspectedHost struct {
-	restore.Host
+	hostapi.Host
 	count atomic.Int32
 }
 
-func (h *inspectedHost) Inspect(ctx context.Context, req restore.InspectRequest) (restore.State, error) {
+func (h *inspectedHost) Inspect(ctx context.Context, req hostapi.InspectRequest) (hostapi.State, error) {
 	h.count.Add(1)
 	return h.Host.Inspect(ctx, req)
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // PlanHostless plans a restore that reaches no host, and hands the plan and its database to c. It only reads the
@@ -49,7 +51,7 @@ func ProveHostless(ctx context.Context, o Options, plan Plan) (Report, error) {
 
 	o.Members, o.APIServers = nil, nil
 	for _, m := range plan.Members {
-		o.Members = append(o.Members, Placed{Member: m})
+		o.Members = append(o.Members, hostapi.Placed{Member: m})
 	}
 	plan.Without = slices.Compact(slices.Sorted(slices.Values(slices.Concat(plan.Without, o.Without))))
 	r := beginHostless(o)

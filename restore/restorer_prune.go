@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -63,7 +64,7 @@ func (r *restoration) prune(ctx context.Context, run string, dryRun bool) ([]Kep
 }
 
 // pruneAll prunes all runs that have kept dirs.
-func (r *restoration) pruneAll(ctx context.Context, saver *dirSaver, states map[string]State, last Plan,
+func (r *restoration) pruneAll(ctx context.Context, saver *dirSaver, states map[string]hostapi.State, last Plan,
 	dryRun bool) ([]Kept, error) {
 	runs := map[string]bool{}
 	for _, s := range states {
@@ -96,7 +97,7 @@ func (r *restoration) pruneRun(ctx context.Context, saver *dirSaver, run string,
 	if found == nil || found.Plan.Run != run {
 		return nil, fmt.Errorf("%w: no host remembers a run %s of cluster %s", ErrNothingToRestore, run, r.Cluster)
 	}
-	members := slices.DeleteFunc(r.targets(), func(m Placed) bool { return states[m.Name].Before == "" })
+	members := slices.DeleteFunc(r.targets(), func(m hostapi.Placed) bool { return states[m.Name].Before == "" })
 	if len(members) == 0 {
 		return nil, nil
 	}
@@ -119,7 +120,7 @@ func (r *restoration) pruneRun(ctx context.Context, saver *dirSaver, run string,
 	failed := []error{refused}
 	for _, m := range members {
 		if !dryRun {
-			req := ApplyRequest{Action: ActPrune, Member: m.Member, Run: run, Owner: r.Owner}
+			req := hostapi.ApplyRequest{Action: hostapi.ActPrune, Member: m.Member, Run: run, Owner: r.Owner}
 			if err := m.On.Apply(ctx, req); err != nil {
 				failed = append(failed, err)
 				continue
@@ -227,7 +228,7 @@ func (d *dirSaver) saveDirs(ctx context.Context, of Plan, onlyCompare bool) (map
 			copies[s.Name] = d.saveDir(ctx, of, s, onlyCompare)
 		}
 	}
-	states, errs, err := inspectMembers(ctx, d.r.targets(), InspectRequest{Run: of.Run, Log: true})
+	states, errs, err := inspectMembers(ctx, d.r.targets(), hostapi.InspectRequest{Run: of.Run, Log: true})
 	for name, s := range states {
 		_, isCompared := copies[name]
 		switch l := s.Log; {

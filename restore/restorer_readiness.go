@@ -18,6 +18,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -170,17 +171,17 @@ func (s *readinessTrial) skipUnreachable() {
 	o := s.g.o
 	asRoot := message.CheckConfig().After("become the user who would restore, on a machine that reaches the members")
 	answered := func(st etcd.MemberStatus) bool { return o.answered(st.Endpoint) }
-	isRemote := func(m Placed) bool { _, ok := o.states[m.Name]; return ok && m.Host != HostLocal }
+	isRemote := func(m hostapi.Placed) bool { _, ok := o.states[m.Name]; return ok && m.Host != hostapi.HostLocal }
 	if len(o.states) == 0 && !slices.ContainsFunc(o.statuses, answered) {
 		s.skip("no member and no host answers this machine", asRoot, diagnosis.SubjectHosts, diagnosis.SubjectClients)
 	}
 	for _, m := range s.Members {
 		problems := o.states[m.Name].Problems
-		denied := slices.IndexFunc(problems, func(p Problem) bool { return p.Check == PermissionsCheck })
+		denied := slices.IndexFunc(problems, func(p hostapi.Problem) bool { return p.Check == hostapi.PermissionsCheck })
 		switch err := o.errs[m.Name]; {
-		case denied >= 0 && m.Host == HostLocal:
+		case denied >= 0 && m.Host == hostapi.HostLocal:
 			s.skip(m.Name+": "+problems[denied].Detail, asRoot, diagnosis.SubjectHosts)
-		case errors.Is(err, fs.ErrPermission) && m.Host == HostLocal,
+		case errors.Is(err, fs.ErrPermission) && m.Host == hostapi.HostLocal,
 			err != nil && !slices.ContainsFunc(s.Members, isRemote) && s.lacksLogin:
 			s.skip(fmt.Sprintf("%s: %v", m.Name, err), asRoot, diagnosis.SubjectHosts)
 		}
@@ -324,7 +325,7 @@ func (s *readinessTrial) noteEmptyStarts() {
 	for _, m := range s.Members {
 		f := s.g.o.states[m.Name].Flags
 		if f != nil && (f.InitialState == "new" || f.InitialState == "" && f.Complete) {
-			s.add(diagnosis.SubjectHosts, message.Finding{Name: FlagsCheck, Subject: m.Name,
+			s.add(diagnosis.SubjectHosts, message.Finding{Name: hostapi.FlagsCheck, Subject: m.Name,
 				Severity: message.Warning,
 				What: "if the data dirs are lost, etcd starts empty, and a replica that lags can become the primary. Set " +
 					"initial-cluster-state: existing, or ETCD_INITIAL_CLUSTER_STATE=existing, in " + placeOfSettings(m.Service, f)})
@@ -336,7 +337,7 @@ func (s *readinessTrial) noteEmptyStarts() {
 func (s *readinessTrial) addAutoTLS() {
 	for _, m := range s.Members {
 		if f := s.g.o.states[m.Name].Flags; f != nil && f.AutoTLS && strings.HasPrefix(m.ClientURL, "https:") {
-			found := message.Finding{Name: TLSFilesCheck, Subject: m.Name, Severity: message.Critical,
+			found := message.Finding{Name: hostapi.TLSFilesCheck, Subject: m.Name, Severity: message.Critical,
 				What: "with --auto-tls, etcd makes a new certificate on a new disk, which requorum would not trust"}
 			s.add(diagnosis.SubjectHosts, found.Offering(message.CheckConfig().
 				After("set cert-file and key-file outside of the data dir, in "+placeOfSettings(m.Service, f))))
@@ -345,19 +346,19 @@ func (s *readinessTrial) addAutoTLS() {
 }
 
 // placeOfSettings returns where a person changes the settings of a member's etcd.
-func placeOfSettings(service Service, f *Flags) string {
+func placeOfSettings(service hostapi.Service, f *hostapi.Flags) string {
 	if f.File != "" {
 		return f.File
 	}
 
 	switch service.Kind() {
-	case ServiceStaticPod:
+	case hostapi.ServiceStaticPod:
 		return service.StaticPod
-	case ServiceDocker:
+	case hostapi.ServiceDocker:
 		return "the Compose file or the command that creates container " + service.Docker
-	case ServiceSystemd:
+	case hostapi.ServiceSystemd:
 		return "the files that `" + message.QuoteCommand("systemctl", "cat", service.Systemd) + "` names"
-	case ServiceCommands:
+	case hostapi.ServiceCommands:
 		return "its start command"
 	}
 	return "the settings of " + f.From
@@ -370,7 +371,7 @@ func (s *readinessTrial) addChecks() {
 			continue
 		}
 		subject := diagnosis.SubjectData
-		if c.Subject != "" || c.Name == versionCheck {
+		if c.Subject != "" || c.Name == VersionCheck {
 			subject = diagnosis.SubjectHosts
 		}
 		s.add(subject, s.judgeAhead(c))
@@ -394,12 +395,12 @@ func (s *readinessTrial) judgeAhead(c message.Finding) message.Finding {
 	isUnknown, hasFailed := c.Severity == message.UnknownSeverity, c.Severity == message.Critical
 	update, again := message.Run("config update", s.Cluster), message.CheckConfig()
 	switch {
-	case c.Name == ProgramCheck: // a restore only warns of another version, which may be meant then
+	case c.Name == hostapi.ProgramCheck: // a restore only warns of another version, which may be meant then
 		c.Severity = message.Critical
 		c.Advise(update.OnlyIf("init has written that command, and etcd runs"), again.After("correct it by hand"))
 	case c.Name == decide.BootCheck: // the restore works, and the next power failure undoes it
 		c.Severity = message.Critical
-	case isUnknown && c.Name == FlagsCheck && !s.isInPod(c.Subject):
+	case isUnknown && c.Name == hostapi.FlagsCheck && !s.isInPod(c.Subject):
 		c.Advise(again.After("let etcd run there, and let requorum read its files"))
 	case isUnknown && c.Name == controlPlaneCheck && c.Subject != "" && len(s.APIServers) > 0:
 		c.Advise(again.After("repair that"), update.OnlyIf("the machines of the control plane have changed"))
@@ -417,7 +418,7 @@ func (s *readinessTrial) judgeAhead(c message.Finding) message.Finding {
 
 // isInPod reports whether the settings of a member are those of a StatefulSet, so that there is nothing to compare.
 func (s *readinessTrial) isInPod(member string) bool {
-	return slices.ContainsFunc(s.Members, func(m Placed) bool {
+	return slices.ContainsFunc(s.Members, func(m hostapi.Placed) bool {
 		return m.Name == member && m.ServiceProperties().HasPodTemplate
 	})
 }

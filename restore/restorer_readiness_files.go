@@ -7,6 +7,7 @@ import (
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // addDeletedFiles adds the members that serve from deleted files, and so would not survive a restart.
@@ -19,7 +20,7 @@ func (s *readinessTrial) addDeletedFiles(ctx context.Context) {
 			continue
 		}
 
-		read, err := m.On.Inspect(ctx, InspectRequest{Member: m.Member, Log: true})
+		read, err := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, Log: true})
 		if err != nil { // no answer is unknown
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 func TestChecksAreJudgedForARunningCluster(t *testing.T) {
@@ -16,10 +17,10 @@ func TestChecksAreJudgedForARunningCluster(t *testing.T) {
 		inPlan, want message.Severity
 		hasCommand   bool
 	}{
-		{ProgramCheck, message.Warning, message.Critical, true},
+		{hostapi.ProgramCheck, message.Warning, message.Critical, true},
 		{decide.BootCheck, message.Warning, message.Critical, false},
-		{FlagsCheck, message.UnknownSeverity, message.UnknownSeverity, true},
-		{versionCheck, message.UnknownSeverity, message.Warning, false},
+		{hostapi.FlagsCheck, message.UnknownSeverity, message.UnknownSeverity, true},
+		{VersionCheck, message.UnknownSeverity, message.Warning, false},
 		{hostCheck, message.Critical, message.Critical, true},
 		{hostCheck, message.OK, message.OK, false},
 	} {

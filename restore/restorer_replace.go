@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/internal/etcd"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // planReplaceOnly is [Restorer.PlanReplace].
@@ -98,7 +99,7 @@ func (r *restoration) checkResumable(ctx context.Context, plan Plan) error {
 
 // onlyMember returns a restoration that touches one member.
 func (r *restoration) onlyMember(name string) (*restoration, error) {
-	if !slices.ContainsFunc(r.Members, func(m Placed) bool { return m.Name == name }) {
+	if !slices.ContainsFunc(r.Members, func(m hostapi.Placed) bool { return m.Name == name }) {
 		return nil, fmt.Errorf("cluster %s has no member %s in its configuration", r.Cluster, name)
 	}
 	return r.on(name), nil

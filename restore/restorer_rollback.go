@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // rollback is [Restorer.Rollback].
@@ -349,7 +350,7 @@ func (r *restoration) repeatAllow(ctx context.Context, plan Plan) error {
 	if _, err := x.restarter().decideStart(ctx); err != nil || x.staysDown {
 		return err
 	}
-	return x.applyAll(ctx, ActAllow)
+	return x.applyAll(ctx, hostapi.ActAllow)
 }
 
 // canStartAfter reports whether this call starts members that an undone run has left stopped: with WithoutHold, or
@@ -365,7 +366,7 @@ func (r *restoration) canStartAfter(ctx context.Context, undone Plan) bool {
 		return true
 	}
 	x := &execution{parts: r.on(undone.memberNames()...).parts, plan: &undone}
-	if x.refresh(ctx) != nil || x.all(func(s State) bool { return !s.Inhibited }) {
+	if x.refresh(ctx) != nil || x.all(func(s hostapi.State) bool { return !s.Inhibited }) {
 		return false
 	}
 	serving, _ := x.restarter().decideStart(ctx) // after an error, nothing is started

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/decide"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // Orphans are members that were unreachable when a run was rolled back by a restore from the old dirs. They have the
@@ -47,11 +48,11 @@ func (r *restoration) findOrphans(ctx context.Context, last *HostRun) (*orphans,
 	}
 	for _, name := range slices.Sorted(maps.Keys(states)) {
 		j, place := states[name].Journal, states[name].Place
-		if j == nil || !j.Ended.IsZero() && place != PlaceNew && place != PlaceHalf || lost != nil &&
+		if j == nil || !j.Ended.IsZero() && place != hostapi.PlaceNew && place != hostapi.PlaceHalf || lost != nil &&
 			!slices.Contains(lost, name) {
 			continue
 		}
-		s.of, s.names = j.Plan, append(s.names, name)
+		s.of, s.names = planOf(j), append(s.names, name)
 	}
 	if len(s.names) == 0 && len(s.missing) > 0 {
 		return nil, fmt.Errorf("run %s rolled run %s back without %s, which cannot be reached yet: %w; when "+
@@ -66,7 +67,7 @@ func (r *restoration) findOrphans(ctx context.Context, last *HostRun) (*orphans,
 
 // findLeftBehind is endedWithout, unless the hosts know of no later run: then the run ended by itself, and its dirs
 // were lost afterwards.
-func (r *restoration) findLeftBehind(ctx context.Context, plan Plan, states map[string]State) (string, error) {
+func (r *restoration) findLeftBehind(ctx context.Context, plan Plan, states map[string]hostapi.State) (string, error) {
 	name := endedWithout(states)
 	if name == "" {
 		return "", nil
@@ -85,12 +86,12 @@ func (r *restoration) findLeftBehind(ctx context.Context, plan Plan, states map[
 
 // endedWithout returns a member on which a run has ended because it was rolled back by a restore from the old dirs, or
 // "". The states must be those of that run.
-func endedWithout(states map[string]State) string {
+func endedWithout(states map[string]hostapi.State) string {
 	for _, name := range slices.Sorted(maps.Keys(states)) {
 		// With the run's own dirs in place the last step may have been cut off; an abandoned run is still undone as a
 		// whole.
 		if j := states[name].Journal; j != nil && !j.Ended.IsZero() && !j.Plan.Abandoned &&
-			states[name].Place != PlaceNew {
+			states[name].Place != hostapi.PlaceNew {
 			return name
 		}
 	}

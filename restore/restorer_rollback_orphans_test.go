@@ -5,33 +5,37 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // TestLeftBy tests whether a run has ended on some member because the others were rolled back without the rest.
 func TestLeftBy(t *testing.T) {
 	at := time.Date(2026, 11, 22, 5, 0, 0, 0, time.UTC)
-	state := func(place Place, ended, abandoned bool) State {
-		j := &Journal{Plan: Plan{Abandoned: abandoned}}
+	state := func(place hostapi.Place, ended, abandoned bool) hostapi.State {
+		j := journalOf(t, Plan{Abandoned: abandoned})
 		if ended {
 			j.Ended = at
 		}
-		return State{Place: place, Journal: j}
+		return hostapi.State{Place: place, Journal: j}
 	}
-	running := state(PlaceNew, false, false)
+	running := state(hostapi.PlaceNew, false, false)
 	for _, test := range []struct {
 		name   string
-		others []State
+		others []hostapi.State
 		want   bool
 	}{
-		{"all are in the middle", []State{running, running}, false},
-		{"the last step was cut off", []State{state(PlaceNew, true, false), running}, false},
-		{"put back without it", []State{state(PlaceOld, true, true), state(PlaceOld, true, true)}, false},
-		{"restored without it", []State{state(PlaceUnknown, true, false), state(PlaceUnknown, true, false)}, true},
-		{"restored without it, never exchanged", []State{state(PlaceOld, true, false)}, true},
-		{"the others know nothing of it", []State{{Place: PlaceOld}}, false},
+		{"all are in the middle", []hostapi.State{running, running}, false},
+		{"the last step was cut off", []hostapi.State{state(hostapi.PlaceNew, true, false), running}, false},
+		{"put back without it", []hostapi.State{state(hostapi.PlaceOld, true, true), state(hostapi.PlaceOld, true, true)},
+			false},
+		{"restored without it", []hostapi.State{state(hostapi.PlaceUnknown, true, false),
+			state(hostapi.PlaceUnknown, true, false)}, true},
+		{"restored without it, never exchanged", []hostapi.State{state(hostapi.PlaceOld, true, false)}, true},
+		{"the others know nothing of it", []hostapi.State{{Place: hostapi.PlaceOld}}, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			states := map[string]State{"a": running}
+			states := map[string]hostapi.State{"a": running}
 			for i, s := range test.others {
 				states[string(rune('b'+i))] = s
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // An outdatedRun is an unfinished run that a restore does not resume, but replaces by a new plan.
@@ -126,9 +127,9 @@ func (in *runInspector) describeReason(reason decide.RunReason) string {
 }
 
 // findDamage returns which stopped member of a started cluster cannot start again, or "". No answer is no damage.
-func (r *restoration) findDamage(ctx context.Context, plan Plan, states map[string]State) string {
+func (r *restoration) findDamage(ctx context.Context, plan Plan, states map[string]hostapi.State) string {
 	stopped := slices.DeleteFunc(plan.memberNames(), func(name string) bool { return !states[name].Stopped() })
-	disks, _, _ := inspectMembers(ctx, r.on(stopped...).targets(), InspectRequest{Log: true})
+	disks, _, _ := inspectMembers(ctx, r.on(stopped...).targets(), hostapi.InspectRequest{Log: true})
 	for _, name := range stopped {
 		if l := disks[name].Log; l != nil && l.Problem+l.Damage != "" {
 			return fmt.Sprintf("the data dir of %s is damaged (%s)", name, cmp.Or(l.Problem, l.Damage))
@@ -194,13 +195,13 @@ func (r *restoration) namesSource(plan Plan) bool {
 
 // lostDir returns which member of a started cluster lacks its data, or "". Such a run stages no member again: a member
 // that forgets what it has acknowledged can make a quorum forget it.
-func (p *Plan) lostDir(states map[string]State) string {
+func (p *Plan) lostDir(states map[string]hostapi.State) string {
 	for _, m := range p.Members {
 		s, ok := states[m.Name]
 		switch {
 		case !ok:
 			return m.Name + " is left out"
-		case s.Journal == nil, s.Place != PlaceNew, !s.Exists && p.Replace == nil:
+		case s.Journal == nil, s.Place != hostapi.PlaceNew, !s.Exists && p.Replace == nil:
 			return fmt.Sprintf("%s no longer contains the data of %s", s.DataDir, m.Name)
 		}
 	}
@@ -209,7 +210,7 @@ func (p *Plan) lostDir(states map[string]State) string {
 
 // collectInterim collects what happened after a run was planned. A run is resumed even if a store does not answer; this
 // is reported.
-func (r *restoration) collectInterim(ctx context.Context, plan Plan, states map[string]State) (
+func (r *restoration) collectInterim(ctx context.Context, plan Plan, states map[string]hostapi.State) (
 	decide.Unfinished, error) {
 	c := decide.Unfinished{
 		Run: plan.Run, Started: plan.Started, Revision: plan.Source.Revision,
@@ -220,7 +221,7 @@ func (r *restoration) collectInterim(ctx context.Context, plan Plan, states map[
 		Written: plan.writtenSince(states),
 	}
 	for _, s := range states {
-		c.Exchanged = c.Exchanged || s.Place != PlaceOld
+		c.Exchanged = c.Exchanged || s.Place != hostapi.PlaceOld
 	}
 	if r.Elsewhere != nil { // the backups are those of another cluster, which may still serve
 		return c, nil
@@ -304,7 +305,7 @@ func (r *restoration) endRun(ctx context.Context, plan Plan) error {
 		if err := x.lockAll(ctx); err != nil {
 			return err
 		}
-		if err := x.applyAll(ctx, ActResume); err != nil {
+		if err := x.applyAll(ctx, hostapi.ActResume); err != nil {
 			x.releaseLocks(ctx, x.targets())
 			return fmt.Errorf("end run %s: %w", plan.Run, err)
 		}

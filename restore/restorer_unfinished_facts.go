@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/internal/decide"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A runInspector gathers the facts for [decide.JudgeUnfinished], and keeps the answers for what follows the verdict.
@@ -12,7 +13,7 @@ type runInspector struct {
 	*restoration
 	last *HostRun
 
-	states  map[string]State
+	states  map[string]hostapi.State
 	damage  string                // for a person
 	cluster decide.PresentCluster // zero if the members were not asked
 }
@@ -59,8 +60,8 @@ func (in *runInspector) InspectHosts(ctx context.Context) (decide.HostJournals, 
 		return decide.HostJournals{}, err
 	}
 
-	hasKnownDirs := func(name string) bool { return states[name].Place != PlaceUnknown }
-	isOtherStopped := func(m Placed) bool { return m.Name != plan.Replace.Member && states[m.Name].Stopped() }
+	hasKnownDirs := func(name string) bool { return states[name].Place != hostapi.PlaceUnknown }
+	isOtherStopped := func(m hostapi.Placed) bool { return m.Name != plan.Replace.Member && states[m.Name].Stopped() }
 	isOpened := plan.opened(states)
 
 	return decide.HostJournals{

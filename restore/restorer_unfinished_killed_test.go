@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // killAtEachPoint calls f for every point at which a restore is killed: before it changed anything and after every
@@ -415,13 +416,13 @@ func (b *bed) kill(t *testing.T, verb, point string) {
 
 // sane fails the test if a member is empty, runs on a mixture, or if two clusters run. It returns the members'
 // states.
-func (b *bed) sane(t *testing.T) map[string]restore.State {
+func (b *bed) sane(t *testing.T) map[string]hostapi.State {
 	t.Helper()
 	run, states := "", b.places("")
 	for name, s := range states {
 		// Members are exchanged side by side: the end of the process may have cut one's exchange off, and no one can
 		// start that one.
-		if s.Place == restore.PlaceUnknown || s.Place == restore.PlaceHalf && !s.Inhibited {
+		if s.Place == hostapi.PlaceUnknown || s.Place == hostapi.PlaceHalf && !s.Inhibited {
 			t.Errorf("%s: %s %s, inhibited %v", name, s.Place, s.Detail, s.Inhibited)
 		}
 		if !s.Exists {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // This file has the commands that follow a run that has stopped.
@@ -34,7 +35,7 @@ func (x reporter) nextOfRestore(begun bool) []message.Choice {
 }
 
 // nextWithout returns the commands for a restore that has lost the way to some hosts.
-func (x reporter) nextWithout(lost []string, states map[string]State) []message.Choice {
+func (x reporter) nextWithout(lost []string, states map[string]hostapi.State) []message.Choice {
 	next := []message.Choice{x.repeat("rollback", "undoes it on the others")}
 	if x.plan.opened(states) { // whose old dirs may have been lost before the run
 		next = append(next, x.repeat("restore", "ends this run, and plans anew without it"))

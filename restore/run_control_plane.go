@@ -9,6 +9,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // resumeControlPlanes starts what was stopped together with etcd.
@@ -24,7 +25,7 @@ func (x *execution) resumeControlPlanes(ctx context.Context) (detail string, err
 	if len(freed) > 0 {
 		detail = "freed the Lease of " + strings.Join(freed, ", ")
 	}
-	return detail, x.applyAll(ctx, ActResume)
+	return detail, x.applyAll(ctx, hostapi.ActResume)
 }
 
 // A leaseFreer is an agent whose programs wait for the end of restored Leases.
@@ -118,7 +119,7 @@ func (x *execution) skipUninstalled(ctx context.Context) (awaited []agents.Confi
 }
 
 // announceStopped names the API servers that a person must start, because the run has not stopped them.
-func (x *execution) announceStopped(states map[string]State) {
+func (x *execution) announceStopped(states map[string]hostapi.State) {
 	var stopped []string
 	for _, m := range x.APIServers {
 		h := states[m.Name].ControlPlane

@@ -7,13 +7,14 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A haltedHost has stopped its scheduler.
-type haltedHost struct{ Host }
+type haltedHost struct{ hostapi.Host }
 
-func (haltedHost) Inspect(context.Context, InspectRequest) (State, error) {
-	return State{Host: "cp1.example", Halted: []string{"kube-scheduler"}}, nil
+func (haltedHost) Inspect(context.Context, hostapi.InspectRequest) (hostapi.State, error) {
+	return hostapi.State{Host: "cp1.example", Halted: []string{"kube-scheduler"}}, nil
 }
 
 // A recordingFreer records its arguments, and asks no etcd.
@@ -43,7 +44,7 @@ func TestWhenLeasesAreFreed(t *testing.T) {
 	} {
 		freer := &recordingFreer{}
 		r := newRestoration(&Options{Agents: []agents.Configured{{Agent: freer}},
-			Members: []Placed{{Name: "cp1", ClientURL: "http://127.0.0.1:1", On: haltedHost{}}},
+			Members: []hostapi.Placed{{Name: "cp1", ClientURL: "http://127.0.0.1:1", On: haltedHost{}}},
 			Connect: func(urls []string) (*etcd.Client, error) { return etcd.Dial(etcd.Options{Endpoints: urls}) }})
 		x := &execution{parts: r.parts, plan: &Plan{Prepared: &Prepared{}, Steps: []Step{{Kind: StepAgents}}}}
 		x.fleet.listed = 1

@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/etcd"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -25,13 +26,13 @@ func (x *execution) stage(ctx context.Context) (string, error) {
 		cluster[m.Name] = []string{m.PeerURL}
 	}
 	want, path := x.plan.Prepared, x.spool.file(x.plan.Run, "db")
-	build := func(ctx context.Context, m Placed, take bool) error {
+	build := func(ctx context.Context, m hostapi.Placed, take bool) error {
 		f, err := os.Open(path)
 		if err != nil {
 			return fmt.Errorf("open the prepared database: %w", err)
 		}
 		defer f.Close()
-		err = m.On.Stage(ctx, StageRequest{Member: m.Member, Run: x.plan.Run, Owner: x.Owner, InitialCluster: cluster,
+		err = m.On.Stage(ctx, hostapi.StageRequest{Member: m.Member, Run: x.plan.Run, Owner: x.Owner, InitialCluster: cluster,
 			// A file, which a local host has the kernel copy.
 			Token: x.plan.Token, Size: want.Size, Checksum: want.Checksum, Take: take}, f)
 		if err == nil {
@@ -39,14 +40,16 @@ func (x *execution) stage(ctx context.Context) (string, error) {
 		}
 		return err
 	}
-	members := slices.DeleteFunc(x.targets(), func(m Placed) bool { return x.states[m.Name].Place != PlaceOld })
+	members := slices.DeleteFunc(x.targets(), func(m hostapi.Placed) bool {
+		return x.states[m.Name].Place != hostapi.PlaceOld
+	})
 	taker := -1
 	for i, m := range members {
-		if m.Host == HostLocal {
+		if m.Host == hostapi.HostLocal {
 			taker = i
 		}
 	}
-	err := each(ctx, members, func(ctx context.Context, i int, m Placed) error {
+	err := each(ctx, members, func(ctx context.Context, i int, m hostapi.Placed) error {
 		if i != taker {
 			return build(ctx, m, false)
 		}
@@ -72,7 +75,7 @@ func (x *execution) stop(ctx context.Context) error {
 	var running []string
 	targets := x.membersToStop()
 	for range intrusions {
-		if err := x.applyTo(ctx, targets, ActInhibit); err != nil {
+		if err := x.applyTo(ctx, targets, hostapi.ActInhibit); err != nil {
 			return err
 		}
 		if err := x.stopAll(ctx, targets); err != nil {
@@ -92,42 +95,42 @@ func (x *execution) stop(ctx context.Context) error {
 		}
 		x.noteEvent("%v was started by somebody else after it had been stopped; it is stopped again", running)
 	}
-	return &HostError{Code: HostRunning, Member: running[0],
+	return &hostapi.HostError{Code: hostapi.HostRunning, Member: running[0],
 		What:   fmt.Sprintf("somebody else started it again %d times", intrusions),
 		Advice: "find out who does, and run the same command again"}
 }
 
 // runs reports whether a member was not proven stopped when it was last inspected.
-func (x *execution) runs(m Placed) bool { return !x.states[m.Name].Stopped() }
+func (x *execution) runs(m hostapi.Placed) bool { return !x.states[m.Name].Stopped() }
 
 // membersToStop returns all members or, if old dirs are put back, those whose dirs were exchanged: the others are
 // stopped already, or may continue to run.
-func (x *execution) membersToStop() []Placed {
+func (x *execution) membersToStop() []hostapi.Placed {
 	if !x.plan.reverts() || x.plan.retires() {
 		return x.targets()
 	}
-	return slices.DeleteFunc(x.targets(), func(m Placed) bool {
+	return slices.DeleteFunc(x.targets(), func(m hostapi.Placed) bool {
 		s := x.states[m.Name]
-		return s.Place == PlaceOld && s.Journal != nil && s.Journal.Here.SwapBegun.IsZero()
+		return s.Place == hostapi.PlaceOld && s.Journal != nil && s.Journal.Here.SwapBegun.IsZero()
 	})
 }
 
 // stopAll stops all members, also after an error. Those that may be killed are stopped at the same time. The others
 // follow one after another, because a leader tries for 7 s to transfer its leadership to a follower that stops as well.
-func (x *execution) stopAll(ctx context.Context, members []Placed) error {
+func (x *execution) stopAll(ctx context.Context, members []hostapi.Placed) error {
 	defer etcd.ForgetLogins(ctx)
 
-	mayKill := func(m Placed) bool { return x.runs(m) && x.plan.survivesKill && m.ServiceProperties().CanKill }
-	needsFullStop := func(m Placed) bool { return x.runs(m) && !mayKill(m) }
+	mayKill := func(m hostapi.Placed) bool { return x.runs(m) && x.plan.survivesKill && m.ServiceProperties().CanKill }
+	needsFullStop := func(m hostapi.Placed) bool { return x.runs(m) && !mayKill(m) }
 	together := slices.DeleteFunc(slices.Clone(members), needsFullStop)
-	err := each(ctx, together, func(ctx context.Context, _ int, m Placed) error {
-		stop := x.request(ActStop, m)
+	err := each(ctx, together, func(ctx context.Context, _ int, m hostapi.Placed) error {
+		stop := x.request(hostapi.ActStop, m)
 		stop.MayKill = mayKill(m)
 		return m.On.Apply(ctx, stop)
 	})
 	for _, m := range members {
 		if needsFullStop(m) {
-			err = errors.Join(err, m.On.Apply(ctx, x.request(ActStop, m)))
+			err = errors.Join(err, m.On.Apply(ctx, x.request(hostapi.ActStop, m)))
 		}
 	}
 	return err
@@ -138,20 +141,20 @@ func (x *execution) exchange(ctx context.Context) error {
 	for range intrusions {
 		// Nothing is exchanged unless all of it can be.
 		for _, name := range slices.Sorted(maps.Keys(x.states)) {
-			if s := x.states[name]; s.Place == PlaceOld && !s.Intact {
-				return &HostError{Code: HostNotStaged, Member: name, What: "what was staged is no longer " +
+			if s := x.states[name]; s.Place == hostapi.PlaceOld && !s.Intact {
+				return &hostapi.HostError{Code: hostapi.HostNotStaged, Member: name, What: "what was staged is no longer " +
 					"whole: " + s.Detail,
 					Advice: "run the same command again: it stages anew"}
 			}
 		}
-		err := x.applyAll(ctx, ActExchange)
+		err := x.applyAll(ctx, hostapi.ActExchange)
 		if err == nil {
 			for name, s := range x.states { // allowing starts next needs no inspection, which would delay them
-				s.Place, s.Inhibited = PlaceNew, true
+				s.Place, s.Inhibited = hostapi.PlaceNew, true
 				x.states[name] = s
 			}
 		}
-		if !isHost(err, HostRunning) {
+		if !hostapi.HasCode(err, hostapi.HostRunning) {
 			return err
 		}
 		x.noteEvent("somebody else started a member in the middle of the exchange (%v); it is stopped again", err)
@@ -172,15 +175,15 @@ func (x *execution) reclaimLostDirs(ctx context.Context) error {
 	if err := x.refresh(ctx); err != nil || x.plan.opened(x.states) {
 		return err
 	}
-	lost := slices.DeleteFunc(x.targets(), func(m Placed) bool {
+	lost := slices.DeleteFunc(x.targets(), func(m hostapi.Placed) bool {
 		s := x.states[m.Name]
-		return s.Place != PlaceUnknown || s.Exists
+		return s.Place != hostapi.PlaceUnknown || s.Exists
 	})
 	if len(lost) == 0 {
 		return nil
 	}
 	x.states = nil
-	return x.applyTo(ctx, lost, ActRevert)
+	return x.applyTo(ctx, lost, hostapi.ActRevert)
 }
 
 // start starts every member. It notes members that others have started already on their new dirs.
@@ -192,7 +195,7 @@ func (x *execution) start(ctx context.Context) error {
 		}
 	}
 
-	if err := x.startInTurn(ctx, x.targets(), ActStart); err != nil {
+	if err := x.startInTurn(ctx, x.targets(), hostapi.ActStart); err != nil {
 		return err
 	}
 	return x.spool.remove(x.plan.Run) // every member has its own; it takes a moment, which the members use
@@ -200,7 +203,7 @@ func (x *execution) start(ctx context.Context) error {
 
 // startInTurn applies an action that starts members, as [etcd.StartInTurn] does. Kubernetes decides the order of the
 // pods of a StatefulSet.
-func (x *execution) startInTurn(ctx context.Context, members []Placed, start Action) error {
+func (x *execution) startInTurn(ctx context.Context, members []hostapi.Placed, start hostapi.Action) error {
 	var queue []etcd.Turn
 	for _, m := range members {
 		if m.ServiceProperties().StartsTogether {
@@ -209,7 +212,7 @@ func (x *execution) startInTurn(ctx context.Context, members []Placed, start Act
 		queue = append(queue, etcd.Turn{
 			Start: func(ctx context.Context) error { return m.On.Apply(ctx, x.request(start, m)) },
 			Stage: func(ctx context.Context) etcd.TurnStage {
-				s, _ := m.On.Inspect(ctx, InspectRequest{Member: m.Member, Turn: true}) // the start reports a lost host
+				s, _ := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, Turn: true}) // the start reports a lost host
 				return s.Turn
 			},
 		})
@@ -220,8 +223,8 @@ func (x *execution) startInTurn(ctx context.Context, members []Placed, start Act
 // revert puts the old dirs of every member back. No member of the new cluster has run.
 func (x *execution) revert(ctx context.Context) error {
 	for range intrusions {
-		err := x.applyAll(ctx, ActRevert)
-		if !isHost(err, HostRunning) {
+		err := x.applyAll(ctx, hostapi.ActRevert)
+		if !hostapi.HasCode(err, hostapi.HostRunning) {
 			return err
 		}
 		x.noteEvent("somebody else started a member in the middle of the rollback (%v); it is stopped again", err)

@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // parts do the work of one call. Each uses only those before it.
@@ -59,11 +60,11 @@ type execution struct {
 	waiting  Waiting
 	// supersedes is the unfinished run that this one replaces.
 	supersedes *Plan
-	states     map[string]State // as last inspected, with Verify; nil after a step that changed something
-	step       *Step            // that is being done
-	staysDown  bool             // the old dirs are back, and a start would open etcd without a hold
-	confirmed  bool             // the user has given up the plan's unreported agents in this call
-	mayStart   sync.Map         // has the names of members on which forbidding starts has failed
+	states     map[string]hostapi.State // as last inspected, with Verify; nil after a step that changed something
+	step       *Step                    // that is being done
+	staysDown  bool                     // the old dirs are back, and a start would open etcd without a hold
+	confirmed  bool                     // the user has given up the plan's unreported agents in this call
+	mayStart   sync.Map                 // has the names of members on which forbidding starts has failed
 
 	healthyAt time.Time
 	members   []ReportMember
@@ -256,17 +257,22 @@ func (x *execution) refresh(ctx context.Context) error {
 // lockAll locks every member: first the one whose name sorts first, so that only one of two runs gets all locks, then
 // the others at the same time.
 func (x *execution) lockAll(ctx context.Context) error {
+	saved, err := hostapi.SavePlan(x.plan)
+	if err != nil {
+		return err
+	}
+
 	targets := x.targets()
-	slices.SortFunc(targets, func(a, b Placed) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(targets, func(a, b hostapi.Placed) int { return strings.Compare(a.Name, b.Name) })
 	var mu sync.Mutex
-	var held []Placed
-	lock := func(members []Placed) error {
-		return each(ctx, members, func(ctx context.Context, _ int, m Placed) error {
-			req := x.request(ActLock, m)
-			req.Plan, req.TakeOver = x.plan, x.TakeOver
+	var held []hostapi.Placed
+	lock := func(members []hostapi.Placed) error {
+		return each(ctx, members, func(ctx context.Context, _ int, m hostapi.Placed) error {
+			req := x.request(hostapi.ActLock, m)
+			req.Plan, req.TakeOver = saved, x.TakeOver
 			err := m.On.Apply(ctx, req)
-			var h *HostError
-			if errors.As(err, &h) && h.Code == HostLocked && h.Lock != nil {
+			var h *hostapi.HostError
+			if errors.As(err, &h) && h.Code == hostapi.HostLocked && h.Lock != nil {
 				return &LockedError{Member: m.Name, Lock: *h.Lock, Age: x.Now().Sub(h.Lock.Heartbeat), Dead: h.Dead}
 			}
 			if err == nil {
@@ -278,7 +284,7 @@ func (x *execution) lockAll(ctx context.Context) error {
 		})
 	}
 	first := min(1, len(targets))
-	err := lock(targets[:first])
+	err = lock(targets[:first])
 	if err == nil {
 		err = lock(targets[first:])
 	}
@@ -288,17 +294,17 @@ func (x *execution) lockAll(ctx context.Context) error {
 	return err
 }
 
-func (x *execution) request(a Action, m Placed) ApplyRequest {
-	return ApplyRequest{Action: a, Member: m.Member, Run: x.plan.Run, Owner: x.Owner}
+func (x *execution) request(a hostapi.Action, m hostapi.Placed) hostapi.ApplyRequest {
+	return hostapi.ApplyRequest{Action: a, Member: m.Member, Run: x.plan.Run, Owner: x.Owner}
 }
 
 // releaseLocks unlocks members, so that the run can be resumed from any machine. Errors are only logged: the lock of a
 // process that has ended does no harm.
-func (x *execution) releaseLocks(ctx context.Context, targets []Placed) {
+func (x *execution) releaseLocks(ctx context.Context, targets []hostapi.Placed) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()
-	_ = each(ctx, targets, func(ctx context.Context, _ int, m Placed) error {
-		if err := m.On.Apply(ctx, x.request(ActRelease, m)); err != nil {
+	_ = each(ctx, targets, func(ctx context.Context, _ int, m hostapi.Placed) error {
+		if err := m.On.Apply(ctx, x.request(hostapi.ActRelease, m)); err != nil {
 			x.Log.Warn("give the lock back", "member", m.Name, "error", err)
 		}
 		return nil
@@ -308,8 +314,8 @@ func (x *execution) releaseLocks(ctx context.Context, targets []Placed) {
 // renewLocks renews the locks until ctx ends. If another process takes one over, it cancels the run. Each lock is
 // renewed independently of the others.
 func (x *execution) renewLocks(ctx context.Context, cancel context.CancelCauseFunc) {
-	_ = each(ctx, x.targets(), func(ctx context.Context, _ int, m Placed) error {
-		ticker := time.NewTicker(Beat)
+	_ = each(ctx, x.targets(), func(ctx context.Context, _ int, m hostapi.Placed) error {
+		ticker := time.NewTicker(hostapi.Beat)
 		defer ticker.Stop()
 		for {
 			select {
@@ -317,12 +323,12 @@ func (x *execution) renewLocks(ctx context.Context, cancel context.CancelCauseFu
 				return nil
 			case <-ticker.C:
 			}
-			err := m.On.Apply(ctx, x.request(ActBeat, m))
-			var refused *HostError
+			err := m.On.Apply(ctx, x.request(hostapi.ActBeat, m))
+			var refused *hostapi.HostError
 			switch {
 			case errors.As(err, &refused) && refused.Lock != nil:
 				cancel(fmt.Errorf("another process took this run over: %w", err))
-			case isHost(err, HostLocked):
+			case hostapi.HasCode(err, hostapi.HostLocked):
 				return nil // this run is at its end, and has given the lock back
 			case err != nil && ctx.Err() == nil:
 				x.Log.Warn("renew the lock", "member", m.Name, "error", err)
@@ -332,14 +338,14 @@ func (x *execution) renewLocks(ctx context.Context, cancel context.CancelCauseFu
 }
 
 // applyAll does one action on every member at the same time.
-func (x *execution) applyAll(ctx context.Context, a Action) error {
+func (x *execution) applyAll(ctx context.Context, a hostapi.Action) error {
 	return x.applyTo(ctx, x.targets(), a)
 }
 
-func (x *execution) applyTo(ctx context.Context, members []Placed, a Action) error {
-	return each(ctx, members, func(ctx context.Context, _ int, m Placed) error {
+func (x *execution) applyTo(ctx context.Context, members []hostapi.Placed, a hostapi.Action) error {
+	return each(ctx, members, func(ctx context.Context, _ int, m hostapi.Placed) error {
 		err := m.On.Apply(ctx, x.request(a, m))
-		if a == ActInhibit && err != nil {
+		if a == hostapi.ActInhibit && err != nil {
 			x.mayStart.Store(m.Name, true)
 		}
 		return err
@@ -348,9 +354,14 @@ func (x *execution) applyTo(ctx context.Context, members []Placed, a Action) err
 
 // savePlan saves the plan, with what has been done, on every host.
 func (x *execution) savePlan(ctx context.Context) error {
-	err := each(ctx, x.targets(), func(ctx context.Context, _ int, m Placed) error {
-		req := x.request(ActRecord, m)
-		req.Plan = x.plan
+	saved, err := hostapi.SavePlan(x.plan)
+	if err != nil {
+		return err
+	}
+
+	err = each(ctx, x.targets(), func(ctx context.Context, _ int, m hostapi.Placed) error {
+		req := x.request(hostapi.ActRecord, m)
+		req.Plan = saved
 		return m.On.Apply(ctx, req)
 	})
 	if err != nil {
@@ -392,7 +403,7 @@ func (x *execution) prepareAgain(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if sum, size, err := ChecksumOf(ctx, x.spool.file(x.plan.Run, "db")); err == nil && sum == want.Checksum &&
+		if sum, size, err := hostapi.ChecksumOf(ctx, x.spool.file(x.plan.Run, "db")); err == nil && sum == want.Checksum &&
 			size == want.Size {
 			x.prepared = &preparedFile{path: x.spool.file(x.plan.Run, "db"), lock: lock}
 			if !want.predicted() {
@@ -457,11 +468,13 @@ func (x *execution) supersede(ctx context.Context, of Plan) error {
 	if err != nil {
 		return err
 	}
-	staged := slices.DeleteFunc(x.targets(), func(m Placed) bool { return states[m.Name].Place != PlaceOld })
-	if err := old.applyTo(ctx, staged, ActDiscard); err != nil {
+	staged := slices.DeleteFunc(x.targets(), func(m hostapi.Placed) bool {
+		return states[m.Name].Place != hostapi.PlaceOld
+	})
+	if err := old.applyTo(ctx, staged, hostapi.ActDiscard); err != nil {
 		return err
 	}
-	return old.applyAll(ctx, ActUnlock)
+	return old.applyAll(ctx, hostapi.ActUnlock)
 }
 
 func (x *execution) addProof(name message.Code, ok bool, detail string) {

@@ -21,6 +21,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
 )
 
@@ -155,7 +156,7 @@ func TestDamagedBetweenStageAndSwap(t *testing.T) {
 		t.Error("the report calls this a success")
 	}
 	for name, s := range b.places("") {
-		if s.Place != restore.PlaceOld || !s.Stopped() {
+		if s.Place != hostapi.PlaceOld || !s.Stopped() {
 			t.Errorf("%s: %s, stopped %v", name, s.Place, s.Stopped())
 		}
 	}
@@ -441,7 +442,7 @@ func TestLock(t *testing.T) {
 
 	host := local.New(local.Options{})
 	m := b.setup.Members[0]
-	state, err := host.Inspect(t.Context(), restore.InspectRequest{Member: m})
+	state, err := host.Inspect(t.Context(), hostapi.InspectRequest{Member: m})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -449,20 +450,20 @@ func TestLock(t *testing.T) {
 	lock := func(h *local.Host, token, takeOver string) error {
 		o := local.Owner(token)
 		o.Host = token + ".example"
-		return h.Apply(t.Context(), restore.ApplyRequest{Action: restore.ActLock, Member: m, Run: plan.Run, Owner: o,
+		return h.Apply(t.Context(), hostapi.ApplyRequest{Action: hostapi.ActLock, Member: m, Run: plan.Run, Owner: o,
 			Plan: &plan, TakeOver: takeOver})
 	}
 	if err := lock(host, "first", ""); err != nil {
 		t.Fatal(err)
 	}
-	later := local.New(local.Options{Now: func() time.Time { return time.Now().Add(2 * restore.StaleAfter) }})
+	later := local.New(local.Options{Now: func() time.Time { return time.Now().Add(2 * hostapi.StaleAfter) }})
 	for name, err := range map[string]error{
 		"without being told to":        lock(later, "second", ""),
 		"told to about another":        lock(later, "second", "rother"),
 		"while the heartbeat is fresh": lock(host, "second", plan.Run),
 	} {
-		var h *restore.HostError
-		if !errors.As(err, &h) || h.Code != restore.HostLocked {
+		var h *hostapi.HostError
+		if !errors.As(err, &h) || h.Code != hostapi.HostLocked {
 			t.Errorf("took the lock over %s: %v", name, err)
 		}
 	}
@@ -470,7 +471,7 @@ func TestLock(t *testing.T) {
 		t.Errorf("take over: %v", err)
 	}
 	o := local.Owner("first")
-	if err := host.Apply(t.Context(), restore.ApplyRequest{Action: restore.ActStop, Member: m, Run: plan.Run,
+	if err := host.Apply(t.Context(), hostapi.ApplyRequest{Action: hostapi.ActStop, Member: m, Run: plan.Run,
 		Owner: o}); err == nil {
 		t.Error("an owner whose lock was taken over stopped a member")
 	}

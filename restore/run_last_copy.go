@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -23,7 +24,7 @@ func (x *execution) discard(ctx context.Context) error {
 	if _, err := os.Stat(x.spool.keptFile(x.plan.Run)); err == nil {
 		x.addNote("%s has the last copy of the run's source", x.spool.keptFile(x.plan.Run))
 	}
-	return x.applyAll(ctx, ActDiscard)
+	return x.applyAll(ctx, hostapi.ActDiscard)
 }
 
 // keepLastCopy moves the prepared database of a run that is given up out of the sweep's reach, unless its source is
@@ -49,14 +50,14 @@ func (x *execution) keepLastCopy(ctx context.Context) error {
 func (x *execution) fetchStaged(ctx context.Context, path string) (found bool, err error) {
 	states, _, err := x.fleet.inspectHosts(ctx, x.plan.Run, false, true)
 	targets := x.targets()
-	i := slices.IndexFunc(targets, func(m Placed) bool { return states[m.Name].Intact && !isNew(states[m.Name]) })
+	i := slices.IndexFunc(targets, func(m hostapi.Placed) bool { return states[m.Name].Intact && !isNew(states[m.Name]) })
 	if err != nil || i < 0 {
 		return false, err
 	}
 	f, err := disk.CreatePending(path)
 	if err == nil {
 		defer f.Close()
-		err = targets[i].On.Fetch(ctx, FetchRequest{Member: targets[i].Member, Before: x.plan.Run, Staged: true}, f)
+		err = targets[i].On.Fetch(ctx, hostapi.FetchRequest{Member: targets[i].Member, Before: x.plan.Run, Staged: true}, f)
 	}
 	if err == nil {
 		err = f.Sync()

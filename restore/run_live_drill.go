@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // This file has the run of a live drill: a restore of a cluster that serves, which loses no write.
@@ -60,7 +61,7 @@ func beforeStop(d stepDefinition) *stepDefinition {
 // isStopBegun reports whether the run may have stopped a member.
 func (x *execution) isStopBegun() bool {
 	return !x.plan.step(StepStop).Begun.IsZero() || x.isExchangeBegun() ||
-		!x.all(func(s State) bool { return !s.Inhibited })
+		!x.all(func(s hostapi.State) bool { return !s.Inhibited })
 }
 
 // awaitsCatchUp reports whether the run is a live drill that will still add what clients write.

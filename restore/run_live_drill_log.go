@@ -12,9 +12,11 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -120,7 +122,8 @@ func (x catcher) applyLog(ctx context.Context, d history.Disk, dst *os.File) (do
 	}
 	defer file.Close()
 	m, at := x.member(d.Name), x.fetched.index
-	if err := m.On.Fetch(ctx, FetchRequest{Member: m.Member, Before: d.KeptBy, Log: true, After: at}, file); err != nil {
+	if err := m.On.Fetch(ctx, hostapi.FetchRequest{Member: m.Member, Before: d.KeptBy, Log: true, After: at},
+		file); err != nil {
 		return "", err
 	}
 	log := dbfile.LongLog{File: file, Writer: writerOf(ctx, m, d), Replay: x.Replay, PartSize: history.SalvagePartSize}
@@ -144,7 +147,7 @@ func (b *fetchedBackup) copyTo(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(dst, reader{ctx, io.NewSectionReader(b.file, 0, math.MaxInt64)})
+	_, err = io.Copy(dst, disk.NewContextReader(ctx, io.NewSectionReader(b.file, 0, math.MaxInt64)))
 	return errors.Join(err, dst.Close())
 }
 
@@ -177,9 +180,9 @@ func (x catcher) catchUp(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	x.plan.Disks = map[string]RaftLog{}
+	x.plan.Disks = map[string]hostapi.RaftLog{}
 	for _, d := range disks {
-		x.plan.Disks[d.Name] = RaftLog(d.Log)
+		x.plan.Disks[d.Name] = hostapi.RaftLog(d.Log)
 	}
 	if x.plan.Live.Failure == "" {
 		x.Progress.Start(logStage, 0)
@@ -209,7 +212,7 @@ func (x catcher) installWithLog(ctx context.Context, disks []history.Disk) error
 		return err
 	}
 	m := x.member(disks[0].Name)
-	own, err := m.On.Inspect(ctx, InspectRequest{Member: m.Member, Run: x.plan.Run, Log: true, Hash: true})
+	own, err := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, Run: x.plan.Run, Log: true, Hash: true})
 	if err != nil {
 		return err
 	}
@@ -217,7 +220,7 @@ func (x catcher) installWithLog(ctx context.Context, disks []history.Disk) error
 }
 
 // install prepares and stages a source in the place of the plan's. own is a database that it must agree with, or nil.
-func (x catcher) install(ctx context.Context, src *databaseSource, own *RaftLog) error {
+func (x catcher) install(ctx context.Context, src *databaseSource, own *hostapi.RaftLog) error {
 	x.prepared.close()
 	x.prepared = nil
 	quiet := x.quietPreparer()
@@ -226,7 +229,7 @@ func (x catcher) install(ctx context.Context, src *databaseSource, own *RaftLog)
 		return err
 	}
 	x.prepared = p
-	if err := own.confirms(db.Whole); err != nil {
+	if err := compareWithBuilt(own, db.Whole); err != nil {
 		return err
 	}
 	keys := x.plan.Source.Keys
@@ -252,8 +255,9 @@ func (x catcher) install(ctx context.Context, src *databaseSource, own *RaftLog)
 	return err
 }
 
-// confirms returns an error if the database of a stopped member contradicts the one that was built. l can be nil.
-func (l *RaftLog) confirms(built dbfile.Report) error {
+// compareWithBuilt returns an error if the database of a stopped member contradicts the one that was built. l can be
+// nil.
+func compareWithBuilt(l *hostapi.RaftLog, built dbfile.Report) error {
 	if l == nil {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -206,14 +207,14 @@ type exitRecord struct {
 
 // checkRunning returns an error if a started member does not run: its etcd has ended and is not restarted, or is
 // restarted again and again. exits has the last result for each member.
-func (x prover) checkRunning(ctx context.Context, targets []Placed, statuses []etcd.MemberStatus,
+func (x prover) checkRunning(ctx context.Context, targets []hostapi.Placed, statuses []etcd.MemberStatus,
 	looks map[string]exitRecord) error {
 	for i, m := range targets {
 		if statuses[i].Err == nil || m.On == nil { // a hostless plan has no host to ask
 			delete(looks, m.Name)
 			continue
 		}
-		s, err := m.On.Inspect(ctx, InspectRequest{Member: m.Member, Run: x.plan.Run, End: true})
+		s, err := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, Run: x.plan.Run, End: true})
 		if err != nil {
 			delete(looks, m.Name)
 			continue
@@ -226,9 +227,9 @@ func (x prover) checkRunning(ctx context.Context, targets []Placed, statuses []e
 }
 
 // checkExit is checkRunning for one member that does not answer.
-func checkExit(m Placed, s State, looks map[string]exitRecord) error {
+func checkExit(m hostapi.Placed, s hostapi.State, looks map[string]exitRecord) error {
 	if s.OtherDir != "" {
-		return &HostError{Code: HostCommand, Member: m.Name,
+		return &hostapi.HostError{Code: hostapi.HostCommand, Member: m.Name,
 			What: fmt.Sprintf("its etcd was started%s on data dir %s, and not on %s", onHost(m.Host),
 				s.OtherDir, m.DataDir),
 			Advice: "correct data_dir or the start command, and run the same command again"}
@@ -240,7 +241,7 @@ func checkExit(m Placed, s State, looks map[string]exitRecord) error {
 	}
 	looks[m.Name] = now
 	// It may have come up at last, and not have said so yet.
-	again := known && s.Exits >= EndsAgain && s.Exits > before.exits
+	again := known && s.Exits >= hostapi.EndsAgain && s.Exits > before.exits
 	if now.stopped < stoppedLimit && !again {
 		return nil
 	}
@@ -250,13 +251,13 @@ func checkExit(m Placed, s State, looks map[string]exitRecord) error {
 	} else if s.StatusOutput != "" {
 		said = ": " + s.StatusOutput
 	}
-	return &HostError{Code: HostCommand, Member: m.Name,
+	return &hostapi.HostError{Code: hostapi.HostCommand, Member: m.Name,
 		What:   fmt.Sprintf("its etcd was started%s, and has ended again%s", onHost(m.Host), said),
 		Advice: advice}
 }
 
 // checkIdentities returns why to wait for the members, and an error if waiting does not help.
-func (x prover) checkIdentities(targets []Placed, statuses []etcd.MemberStatus) (waiting, err error) {
+func (x prover) checkIdentities(targets []hostapi.Placed, statuses []etcd.MemberStatus) (waiting, err error) {
 	want := x.plan.Prepared
 	for i, s := range statuses {
 		name := targets[i].Name
@@ -288,11 +289,12 @@ func refuseUntrusted(member string, err error) error {
 	if !errors.As(err, new(x509.UnknownAuthorityError)) && !errors.As(err, new(x509.HostnameError)) {
 		return nil
 	}
-	return &HostError{Code: HostCommand, Member: member, What: "its etcd runs, and cannot be proven: " + err.Error(),
+	return &hostapi.HostError{Code: hostapi.HostCommand, Member: member,
+		What:   "its etcd runs, and cannot be proven: " + err.Error(),
 		Advice: "repair that, and run the same command again"}
 }
 
-func firstUnhealthy(targets []Placed, health []etcd.MemberHealth) error {
+func firstUnhealthy(targets []hostapi.Placed, health []etcd.MemberHealth) error {
 	for i, h := range health {
 		if !h.OK {
 			return fmt.Errorf("%s: %w", targets[i].Name, h.Err)
@@ -307,7 +309,7 @@ func (x prover) proveContent(ctx context.Context, c *etcd.Client, statuses []etc
 	want := etcd.Hash{Hash: x.plan.Prepared.Hash, CompactRevision: x.plan.Prepared.HashCompactRev,
 		Revision: x.plan.Prepared.Revision}
 	x.members = make([]ReportMember, len(statuses))
-	err := each(ctx, x.targets(), func(ctx context.Context, i int, m Placed) (err error) {
+	err := each(ctx, x.targets(), func(ctx context.Context, i int, m hostapi.Placed) (err error) {
 		x.members[i], err = compareHash(ctx, c, m.Name, statuses[i], want)
 		return err
 	})
@@ -316,11 +318,11 @@ func (x prover) proveContent(ctx context.Context, c *etcd.Client, statuses []etc
 	}
 	for _, m := range x.members {
 		if m.Detail != "" {
-			x.addProof(contentCheck, false, m.Name+": "+m.Detail)
+			x.addProof(ContentCheck, false, m.Name+": "+m.Detail)
 			return nil
 		}
 	}
-	x.addProof(contentCheck, true, fmt.Sprintf("hash %08x at revision %d on every member, as predicted", want.Hash,
+	x.addProof(ContentCheck, true, fmt.Sprintf("hash %08x at revision %d on every member, as predicted", want.Hash,
 		want.Revision))
 	return nil
 }

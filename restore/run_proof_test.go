@@ -11,19 +11,20 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // shown is a host that shows one state after the other, nil for no answer.
 type shown struct {
-	Host
-	states []*State
+	hostapi.Host
+	states []*hostapi.State
 }
 
-func (h *shown) Inspect(context.Context, InspectRequest) (State, error) {
+func (h *shown) Inspect(context.Context, hostapi.InspectRequest) (hostapi.State, error) {
 	s := h.states[0]
 	h.states = h.states[1:]
 	if s == nil {
-		return State{}, errors.New("no route to host")
+		return hostapi.State{}, errors.New("no route to host")
 	}
 	return *s, nil
 }
@@ -31,46 +32,46 @@ func (h *shown) Inspect(context.Context, InspectRequest) (State, error) {
 // A member whose etcd ends again and again, or has ended for good, is not waited for until the deadline; one that
 // stumbled at first is, also where it could not be inspected.
 func TestEnded(t *testing.T) {
-	runs := func(exits int) *State {
-		return &State{Active: true, Exits: exits, StatusOutput: "etcd.service is looping"}
+	runs := func(exits int) *hostapi.State {
+		return &hostapi.State{Active: true, Exits: exits, StatusOutput: "etcd.service is looping"}
 	}
-	down := &State{StatusOutput: "etcd.service is failed"}
+	down := &hostapi.State{StatusOutput: "etcd.service is failed"}
 	for _, c := range []struct {
 		name   string
-		states []*State
+		states []*hostapi.State
 		after  int // inspections; 0: it keeps waiting
 	}{
-		{"it runs, and does not answer", []*State{runs(0), runs(0), runs(0), runs(0)}, 0},
-		{"it stumbled once", []*State{runs(1), runs(1), runs(1), runs(1)}, 0},
-		{"it stumbled often, and came up at last", []*State{runs(7), runs(7), runs(7), runs(7)}, 0},
-		{"it ends again and again", []*State{runs(2), runs(4)}, 2},
-		{"it ends again, slowly", []*State{runs(1), runs(1), runs(2), runs(2), runs(3)}, 5},
-		{"it is down", []*State{down, down, down}, 3},
-		{"it was down, and came up", []*State{down, down, runs(0), down, down}, 0},
-		{"nobody could look", []*State{runs(1), nil, runs(5), nil, down, down}, 0},
+		{"it runs, and does not answer", []*hostapi.State{runs(0), runs(0), runs(0), runs(0)}, 0},
+		{"it stumbled once", []*hostapi.State{runs(1), runs(1), runs(1), runs(1)}, 0},
+		{"it stumbled often, and came up at last", []*hostapi.State{runs(7), runs(7), runs(7), runs(7)}, 0},
+		{"it ends again and again", []*hostapi.State{runs(2), runs(4)}, 2},
+		{"it ends again, slowly", []*hostapi.State{runs(1), runs(1), runs(2), runs(2), runs(3)}, 5},
+		{"it is down", []*hostapi.State{down, down, down}, 3},
+		{"it was down, and came up", []*hostapi.State{down, down, runs(0), down, down}, 0},
+		{"nobody could look", []*hostapi.State{runs(1), nil, runs(5), nil, down, down}, 0},
 	} {
-		m := Placed{Name: "etcd2", Host: "ssh://h2", On: &shown{states: c.states}}
+		m := hostapi.Placed{Name: "etcd2", Host: "ssh://h2", On: &shown{states: c.states}}
 		x := &execution{plan: &Plan{Run: "r1"}}
 		looks := map[string]exitRecord{}
 		silent := []etcd.MemberStatus{{Err: errors.New("connection refused")}}
 		for n := range c.states {
-			err := (prover{x}).checkRunning(t.Context(), []Placed{m}, silent, looks)
+			err := (prover{x}).checkRunning(t.Context(), []hostapi.Placed{m}, silent, looks)
 			if (err != nil) != (n+1 == c.after) {
 				t.Errorf("%s: after %d looks: %v", c.name, n+1, err)
 			}
-			var h *HostError
-			if err != nil && (!errors.As(err, &h) || h.Code != HostCommand || !strings.Contains(err.Error(),
+			var h *hostapi.HostError
+			if err != nil && (!errors.As(err, &h) || h.Code != hostapi.HostCommand || !strings.Contains(err.Error(),
 				"was started on ssh://h2, and has ended again: etcd.service is ")) {
 				t.Errorf("%s: %v", c.name, err)
 			}
 		}
 	}
 	// One that answers is not looked at, and its former looks do not count.
-	h := &shown{states: []*State{runs(3), runs(4)}}
-	m := Placed{Name: "etcd2", On: h}
+	h := &shown{states: []*hostapi.State{runs(3), runs(4)}}
+	m := hostapi.Placed{Name: "etcd2", On: h}
 	x, looks := &execution{plan: &Plan{Run: "r1"}}, map[string]exitRecord{}
 	for _, failed := range []error{errors.New("refused"), nil, errors.New("refused")} {
-		if err := (prover{x}).checkRunning(t.Context(), []Placed{m}, []etcd.MemberStatus{{Err: failed}},
+		if err := (prover{x}).checkRunning(t.Context(), []hostapi.Placed{m}, []etcd.MemberStatus{{Err: failed}},
 			looks); err != nil {
 			t.Errorf("it answered in between: %v", err)
 		}

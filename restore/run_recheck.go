@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/repository"
 )
 
@@ -110,7 +111,7 @@ func (x recheck) stopUnlessOutdated(ctx context.Context) error {
 // askOldMembers asks the members for a quorum that ran on their old dirs when they were last inspected.
 func (x *execution) askOldMembers(ctx context.Context) (*observation, error) {
 	o := &observation{states: x.states, pids: map[string][]int{}}
-	running := slices.DeleteFunc(x.targets(), func(m Placed) bool { return !x.runs(m) || isNew(x.states[m.Name]) })
+	running := slices.DeleteFunc(x.targets(), func(m hostapi.Placed) bool { return !x.runs(m) || isNew(x.states[m.Name]) })
 	if len(running) == 0 {
 		return o, nil
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -173,9 +174,15 @@ func (x recorder) end(ctx context.Context) error {
 			x.plan.Steps[i].Done = x.Now().UTC()
 		}
 	}
-	return each(ctx, x.targets(), func(ctx context.Context, _ int, m Placed) error {
-		req := x.request(ActUnlock, m)
-		req.Plan = x.plan
+
+	saved, err := hostapi.SavePlan(x.plan)
+	if err != nil {
+		return err
+	}
+
+	return each(ctx, x.targets(), func(ctx context.Context, _ int, m hostapi.Placed) error {
+		req := x.request(hostapi.ActUnlock, m)
+		req.Plan = saved
 		return m.On.Apply(ctx, req)
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 const (
@@ -43,7 +44,7 @@ func (x replacer) changeMembership(ctx context.Context, f func(ctx context.Conte
 		if err == nil {
 			err = f(ctx, c, members)
 		}
-		var host *HostError
+		var host *hostapi.HostError
 		if err == nil || errors.As(err, &host) || errors.Is(err, etcd.ErrAuth) {
 			return err
 		}
@@ -174,7 +175,7 @@ func (x replacer) removeLearner(ctx context.Context) (string, error) {
 // findNewMember returns the member of the cluster in the place of the replaced one, or nil.
 func (p *Plan) findNewMember(members []etcd.Member) *etcd.Member {
 	for _, m := range members {
-		if m.Name == p.Replace.Member || slices.ContainsFunc(p.Members, func(own Member) bool { return own.is(m) }) {
+		if m.Name == p.Replace.Member || slices.ContainsFunc(p.Members, func(own hostapi.Member) bool { return own.Is(m) }) {
 			return &m
 		}
 	}
@@ -189,12 +190,12 @@ func (x replacer) stageIdentity(ctx context.Context) error {
 			return err
 		}
 	}
-	if x.states[target.Name].Place != PlaceOld {
+	if x.states[target.Name].Place != hostapi.PlaceOld {
 		return nil
 	}
-	return target.On.Stage(ctx, StageRequest{Member: target.Member, Run: x.plan.Run, Owner: x.Owner,
+	return target.On.Stage(ctx, hostapi.StageRequest{Member: target.Member, Run: x.plan.Run, Owner: x.Owner,
 		Checksum: rep.ClusterID + "-" + rep.NewID,
-		Join:     &Join{ClusterID: rep.ClusterID, MemberID: rep.NewID}}, strings.NewReader(""))
+		Join:     &hostapi.Join{ClusterID: rep.ClusterID, MemberID: rep.NewID}}, strings.NewReader(""))
 }
 
 // awaitAddition waits until etcd would add a member. The stop of the old one may have caused an election.
@@ -301,7 +302,7 @@ const (
 
 // A learnerWatch finds out whether a learner makes progress: by its answers or, if it does not answer, by its disk.
 type learnerWatch struct {
-	member    Placed
+	member    hostapi.Placed
 	client    *etcd.Client // of the learner alone
 	last      learnerProgress
 	moved     time.Time // when last changed
@@ -335,7 +336,8 @@ func (x replacer) watchLearner(ctx context.Context, w *learnerWatch) (silent, er
 	case x.Now().Sub(w.inspected) > diskInterval:
 		// The disk, because a learner checks no passwords, and does not report how much of a snapshot has arrived.
 		w.inspected = x.Now()
-		st, err := w.member.On.Inspect(ctx, InspectRequest{Member: w.member.Member, Run: x.plan.Run, Deep: true, End: true})
+		st, err := w.member.On.Inspect(ctx, hostapi.InspectRequest{Member: w.member.Member, Run: x.plan.Run, Deep: true,
+			End: true})
 		if err != nil {
 			clear(w.exits)
 			break

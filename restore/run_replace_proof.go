@@ -87,11 +87,11 @@ func (x replacer) checkReplaced(ctx context.Context) (waiting error) {
 	member := ReportMember{Name: rep.Member, Healthy: true, Leader: own.IsLeader(), Revision: revision,
 		Hash: content.hash, Detail: content.unknown}
 	if content.unknown == "" {
-		x.addProof(contentCheck, true, fmt.Sprintf("hash %s at revision %d on %s and on %s", content.hash, revision,
+		x.addProof(ContentCheck, true, fmt.Sprintf("hash %s at revision %d on %s and on %s", content.hash, revision,
 			rep.Member, peers[0].Label()))
 	} else {
 		member.Hash = "unknown"
-		x.addProof(contentCheck, false, content.unknown)
+		x.addProof(ContentCheck, false, content.unknown)
 	}
 	x.members = []ReportMember{member}
 	return nil

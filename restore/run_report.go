@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A reporter describes what a run has done, and what can follow.
@@ -146,7 +147,7 @@ func (x reporter) describeStop(ctx context.Context, at StepKind, err error) *Sto
 		if st, ok := states[m.Name]; ok {
 			_, mayStart := x.mayStart.Load(m.Name)
 			st.Inhibited = st.Inhibited && !mayStart // the marker alone stops only requorum
-			state = st.describe()
+			state = describeState(st)
 			begun = begun || st.Journal != nil
 		}
 		s.Members = append(s.Members, Standing{Member: m.Name, Host: m.Host, State: state})
@@ -158,11 +159,11 @@ func (x reporter) describeStop(ctx context.Context, at StepKind, err error) *Sto
 	return s.offering(next...)
 }
 
-// describe describes the state for a person.
-func (s State) describe() string {
+// describeState describes the state of a member for the operator.
+func describeState(s hostapi.State) string {
 	var parts []string
 	switch s.Place {
-	case PlaceOld:
+	case hostapi.PlaceOld:
 		switch {
 		case !s.Exists:
 			parts = append(parts, s.DataDir+" holds no member, as before the run")
@@ -172,14 +173,14 @@ func (s State) describe() string {
 		if s.Staged != "" {
 			parts = append(parts, "the new one is staged beside it")
 		}
-	case PlaceNew:
+	case hostapi.PlaceNew:
 		parts = append(parts, s.DataDir+" is the new one")
 		if s.Before != "" {
 			parts = append(parts, "the old one is kept as "+s.Before)
 		}
-	case PlaceHalf:
+	case hostapi.PlaceHalf:
 		parts = append(parts, "the exchange of "+s.DataDir+" was cut off, either command completes it")
-	case PlaceUnknown:
+	case hostapi.PlaceUnknown:
 		parts = append(parts, s.Detail)
 	}
 	switch {
@@ -190,7 +191,7 @@ func (s State) describe() string {
 	case !s.Active && len(s.Running) == 0 && s.Ports[0].PID != 0:
 		parts = append(parts, fmt.Sprintf("etcd does not run, but process %d (%s) serves %s", s.Ports[0].PID,
 			s.Ports[0].Owner, s.Ports[0].URL))
-	case s.Exits >= EndsAgain && len(s.Running) == 0:
+	case s.Exits >= hostapi.EndsAgain && len(s.Running) == 0:
 		parts = append(parts, fmt.Sprintf("etcd has ended %d times and is started again each time", s.Exits))
 	case len(s.Running) == 0 && len(s.Ports) == 0:
 		parts = append(parts, "its service is active, but no etcd process was found")
@@ -290,7 +291,7 @@ func (p *Plan) lostUntil() (until time.Time, basis string) {
 		until, basis = p.Started, "the start of this run: see the effect"
 	case loss.After.EndOfDisk && loss.IsNone() && !p.lacksWitness():
 		until, basis = p.Source.Time, "the freshest raft log on the members' disks, restored to its last entry"
-		isRead := func(name string) bool { return !p.Disks[name].disk().IsBlank() }
+		isRead := func(name string) bool { return !p.Disks[name].Disk().IsBlank() }
 		if unread := slices.DeleteFunc(append(p.memberNames(), p.Without...), isRead); len(unread) > 0 &&
 			p.Disks != nil && p.Elsewhere == "" {
 			basis += "; unless " + strings.Join(unread, ", ") + ", whose data was not read, has run as a cluster of its own"

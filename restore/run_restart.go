@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // This file starts members again whose old data dirs are back. That data holds no agents, so a cluster with agents is
@@ -33,7 +34,7 @@ func (x restarter) allowAgain(ctx context.Context) error {
 		return err
 	}
 	hasHook := slices.ContainsFunc(x.plan.Checks, func(c message.Finding) bool { return c.Name == kube.HookCheck })
-	if hasHook && !x.all(func(s State) bool {
+	if hasHook && !x.all(func(s hostapi.State) bool {
 		return s.Journal == nil || !s.Journal.Here.Stopping && s.Journal.Here.StopWrite.IsZero()
 	}) {
 		x.partly = append(x.partly, omit("other", "a preStop hook may have removed members from the cluster, and their "+
@@ -48,9 +49,9 @@ func (x restarter) allowAgain(ctx context.Context) error {
 	case x.needsHold():
 		return x.rejoin(ctx, serving)
 	case x.stopsControlPlane(): // a kubelet starts an old member as soon as it may
-		return x.startInTurn(ctx, x.bestLogFirst(x.targets()), ActAllow)
+		return x.startInTurn(ctx, x.bestLogFirst(x.targets()), hostapi.ActAllow)
 	}
-	return x.applyAll(ctx, ActAllow)
+	return x.applyAll(ctx, hostapi.ActAllow)
 }
 
 // needsHold reports whether etcd must not be opened on the old data.
@@ -77,7 +78,7 @@ func (x restarter) decideStart(ctx context.Context) (serving []string, err error
 }
 
 // ranBefore reports whether a member ran when the undone run began, and still has its data.
-func (x *execution) ranBefore(m Placed) bool {
+func (x *execution) ranBefore(m hostapi.Placed) bool {
 	s := x.states[m.Name]
 	return s.Journal != nil && s.Journal.Here.WasRunning && s.Exists
 }
@@ -85,7 +86,7 @@ func (x *execution) ranBefore(m Placed) bool {
 // startAgain starts the members that ran when the undone run began, unless rejoin has done that. It returns a
 // sentence if etcd stays down.
 func (x restarter) startAgain(ctx context.Context) (string, error) {
-	ran := slices.DeleteFunc(x.targets(), func(m Placed) bool { return !x.ranBefore(m) })
+	ran := slices.DeleteFunc(x.targets(), func(m hostapi.Placed) bool { return !x.ranBefore(m) })
 	down := "etcd is down"
 	if len(x.Members)-len(slices.DeleteFunc(x.targets(), x.runs)) >= history.Majority(len(x.Members)) {
 		down = "etcd does not answer, and starts are forbidden: if it serves again, repeat the rollback. If not, it is down"
@@ -103,19 +104,19 @@ func (x restarter) startAgain(ctx context.Context) (string, error) {
 	} else if x.needsHold() {
 		return "", nil
 	}
-	return "", x.startInTurn(ctx, x.bestLogFirst(ran), ActStart)
+	return "", x.startInTurn(ctx, x.bestLogFirst(ran), hostapi.ActStart)
 }
 
 // bestLogFirst returns old members in the order of their start. Of two that differ, etcd's check ends the later one.
-func (x restarter) bestLogFirst(members []Placed) []Placed {
-	return slices.SortedStableFunc(slices.Values(members), func(a, b Placed) int {
+func (x restarter) bestLogFirst(members []hostapi.Placed) []hostapi.Placed {
+	return slices.SortedStableFunc(slices.Values(members), func(a, b hostapi.Placed) int {
 		return history.RaftLog(x.plan.Disks[b.Name]).Compare(history.RaftLog(x.plan.Disks[a.Name]))
 	})
 }
 
 // noteUnstarted adds a note on the members that startAgain leaves alone.
 func (x restarter) noteUnstarted() {
-	var stopped, empty []Placed
+	var stopped, empty []hostapi.Placed
 	for _, m := range slices.DeleteFunc(x.targets(), x.ranBefore) {
 		if x.states[m.Name].Exists {
 			stopped = append(stopped, m)
@@ -164,7 +165,7 @@ var errOthersLeft = errors.New("too few of the other members answer. Do not star
 // rejoin allows starts, and starts the members that ran before, beside those that serve at the given URLs. After any
 // error it stops what it has started, because no one would watch it. The next call decides anew.
 func (x restarter) rejoin(ctx context.Context, serving []string) error {
-	var joining, pods []Placed
+	var joining, pods []hostapi.Placed
 	for _, m := range x.targets() {
 		switch {
 		case !x.ranBefore(m):
@@ -182,20 +183,20 @@ func (x restarter) rejoin(ctx context.Context, serving []string) error {
 	}
 	group.Go(func() error {
 		defer started.Store(true)
-		if err := x.applyTo(watched, slices.Concat(joining, pods), ActAllow); err != nil {
+		if err := x.applyTo(watched, slices.Concat(joining, pods), hostapi.ActAllow); err != nil {
 			return err
 		}
-		return x.applyTo(watched, slices.Concat(joining, pods), ActStart)
+		return x.applyTo(watched, slices.Concat(joining, pods), hostapi.ActStart)
 	})
 	err := group.Wait()
 	if err == nil {
-		return x.applyAll(ctx, ActAllow) // only now, because a host that has failed could not be forbidden again
+		return x.applyAll(ctx, hostapi.ActAllow) // only now, because a host that has failed could not be forbidden again
 	} else if len(joining) == 0 {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), DefaultCommandTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), hostapi.DefaultCommandTimeout)
 	defer cancel()
-	failed := errors.Join(x.applyTo(ctx, joining, ActInhibit), x.applyTo(ctx, joining, ActStop))
+	failed := errors.Join(x.applyTo(ctx, joining, hostapi.ActInhibit), x.applyTo(ctx, joining, hostapi.ActStop))
 	if failed == nil {
 		x.Progress.Say("the start of %s is withdrawn", joinNames(joining))
 	}
@@ -208,19 +209,20 @@ func (x restarter) rejoin(ctx context.Context, serving []string) error {
 // keepDown forbids starts, and ends those that have not led to an etcd yet. It stops no etcd, which may serve unseen.
 // So it leaves running pods alone.
 func (x restarter) keepDown(ctx context.Context) error {
-	isRunningPod := func(m Placed) bool { return m.ServiceProperties().IsRunByKubernetes && x.runs(m) }
+	isRunningPod := func(m hostapi.Placed) bool { return m.ServiceProperties().IsRunByKubernetes && x.runs(m) }
 	members := slices.DeleteFunc(x.targets(), isRunningPod)
-	err := x.applyTo(ctx, members, ActInhibit)
+	err := x.applyTo(ctx, members, hostapi.ActInhibit)
 	if err != nil {
 		err = fmt.Errorf("%w. So etcd may still start there, without a hold: keep it off", err)
 	}
-	hasEtcd := func(m Placed) bool { return len(x.states[m.Name].Running)+len(x.states[m.Name].Ports) > 0 }
-	return errors.Join(err, x.applyTo(ctx, slices.DeleteFunc(members, hasEtcd), ActStop))
+	hasEtcd := func(m hostapi.Placed) bool { return len(x.states[m.Name].Running)+len(x.states[m.Name].Ports) > 0 }
+	return errors.Join(err, x.applyTo(ctx, slices.DeleteFunc(members, hasEtcd), hostapi.ActStop))
 }
 
 // watchJoin waits until the joining members have been started and serve. It returns errOthersLeft if those that have
 // served before, or have joined them, are no longer a quorum by themselves.
-func (x restarter) watchJoin(ctx context.Context, serving []string, joining []Placed, started func() bool) error {
+func (x restarter) watchJoin(ctx context.Context, serving []string, joining []hostapi.Placed, started func() bool,
+) error {
 	c, err := x.Connect(clientURLs(x.targets()))
 	if err != nil {
 		return fmt.Errorf("connect to cluster %s: %w", x.Cluster, err)
@@ -233,7 +235,9 @@ func (x restarter) watchJoin(ctx context.Context, serving []string, joining []Pl
 		healthy := etcd.ServingEndpoints(c.Health(asking))
 		cancel()
 		others := slices.DeleteFunc(slices.Clone(serving), func(url string) bool { return !slices.Contains(healthy, url) })
-		late := slices.DeleteFunc(slices.Clone(joining), func(m Placed) bool { return slices.Contains(healthy, m.ClientURL) })
+		late := slices.DeleteFunc(slices.Clone(joining), func(m hostapi.Placed) bool {
+			return slices.Contains(healthy, m.ClientURL)
+		})
 		switch {
 		case ctx.Err() != nil:
 		case len(others) < needed:
@@ -255,7 +259,7 @@ func (x restarter) watchJoin(ctx context.Context, serving []string, joining []Pl
 	}
 }
 
-func joinNames(members []Placed) string {
+func joinNames(members []hostapi.Placed) string {
 	var names []string
 	for _, m := range members {
 		names = append(names, m.Name)

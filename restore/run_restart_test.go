@@ -12,16 +12,17 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A watchedHost calls a function before an action.
 type watchedHost struct {
-	restore.Host
-	action restore.Action
+	hostapi.Host
+	action hostapi.Action
 	before func()
 }
 
-func (h watchedHost) Apply(ctx context.Context, req restore.ApplyRequest) error {
+func (h watchedHost) Apply(ctx context.Context, req hostapi.ApplyRequest) error {
 	if req.Action == h.action {
 		h.before()
 	}
@@ -29,7 +30,7 @@ func (h watchedHost) Apply(ctx context.Context, req restore.ApplyRequest) error 
 }
 
 // before returns a restorer that calls f once, before an action on the first member.
-func (b *bed) before(action restore.Action, f func(), change ...func(*restore.Options)) *restore.Restorer {
+func (b *bed) before(action hostapi.Action, f func(), change ...func(*restore.Options)) *restore.Restorer {
 	r := b.restorer(nil, change...)
 	r.Members[0].On = &watchedHost{r.Members[0].On, action, sync.OnceFunc(f)}
 	return r
@@ -52,7 +53,7 @@ func TestChangedSettingsStopNothing(t *testing.T) {
 			o.Agents[0].Agent = witness{o.Agents[0].Agent.(holding).seeder, agents.Baseline{Outdated: true}}
 		},
 	} {
-		_, err := b.before(restore.ActStop, func() { t.Errorf("%s: etcd is stopped", where) },
+		_, err := b.before(hostapi.ActStop, func() { t.Errorf("%s: etcd is stopped", where) },
 			overHealthy, b.withHold, change).Run(t.Context())
 		if refusal, _ := errors.AsType[agents.Refusal](err); !strings.Contains(refusal.What, "settings in "+where) {
 			t.Errorf("%s: want a refusal: %v", where, err)
@@ -66,7 +67,7 @@ func TestPutBackOpensNothing(t *testing.T) {
 	b := newBed(t, etcdtest.Options{Members: 1})
 	etcdtest.Put(t, b.fill(3), "/app/config", "planned")
 	id := b.backup().ID
-	_, err := b.before(restore.ActStop, func() { etcdtest.Put(t, b.Client(t), "/app/config", "later") },
+	_, err := b.before(hostapi.ActStop, func() { etcdtest.Put(t, b.Client(t), "/app/config", "later") },
 		overHealthy, b.withHold).Run(t.Context())
 	refusal, _ := errors.AsType[agents.Refusal](err)
 	if !strings.Contains(refusal.What, "etcd is DOWN") || refusal.Flag != "the same command or --at "+id ||
@@ -93,7 +94,7 @@ func TestRollbackRejoinsTheQuorum(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = b.before(restore.ActStart, func() {
+	_, err = b.before(hostapi.ActStart, func() {
 		if holds, err := repo.Holds(t.Context()); len(holds) != 1 || !strings.HasSuffix(holds[0].Command, "rollback dcs") {
 			t.Errorf("want a hold that names the rollback: %+v, %v", holds, err)
 		}
@@ -111,7 +112,7 @@ func TestRollbackWithdrawsAStart(t *testing.T) {
 	b.backup()
 	b.interruptAt("done:stage", overHealthy)
 	b.Members()[0].Kill(t)
-	_, err := b.before(restore.ActAllow, func() { b.Members()[1].Kill(t) }, b.withHold).Rollback(t.Context(), "")
+	_, err := b.before(hostapi.ActAllow, func() { b.Members()[1].Kill(t) }, b.withHold).Rollback(t.Context(), "")
 	places := b.places("")
 	if err == nil || !strings.Contains(err.Error(), "too few of the other members") ||
 		!places["etcd1"].Stopped() || !places["etcd1"].Inhibited ||
@@ -159,7 +160,7 @@ func TestRollbackAfterTheQuorumReturns(t *testing.T) {
 	// An interrupted start is withdrawn. The others are not allowed to start before the member has joined.
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	_, err = b.before(restore.ActStart, cancel, b.withHold).Rollback(ctx, "")
+	_, err = b.before(hostapi.ActStart, cancel, b.withHold).Rollback(ctx, "")
 	if s := b.places(""); !errors.Is(err, context.Canceled) || !s["etcd1"].Inhibited || !s["etcd2"].Inhibited {
 		t.Fatalf("want forbidden starts: %v", err)
 	}
@@ -185,10 +186,10 @@ func TestRollbackReportsAMemberThatDoesNotJoin(t *testing.T) {
 }
 
 // neverStarts is a host whose start command succeeds, and starts nothing.
-type neverStarts struct{ restore.Host }
+type neverStarts struct{ hostapi.Host }
 
-func (h neverStarts) Apply(ctx context.Context, req restore.ApplyRequest) error {
-	if req.Action == restore.ActStart {
+func (h neverStarts) Apply(ctx context.Context, req hostapi.ApplyRequest) error {
+	if req.Action == hostapi.ActStart {
 		return nil
 	}
 	return h.Host.Apply(ctx, req)
@@ -234,10 +235,10 @@ func TestDryRunOfInterruptedRollback(t *testing.T) {
 	b.interruptAt("done:exchange", overHealthy)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	if _, err := b.before(restore.ActRevert, cancel).Rollback(ctx, ""); !errors.Is(err, context.Canceled) {
+	if _, err := b.before(hostapi.ActRevert, cancel).Rollback(ctx, ""); !errors.Is(err, context.Canceled) {
 		t.Fatalf("the rollback was not interrupted: %v", err)
 	}
-	_, err := b.before(restore.ActLock, func() { t.Error("it continues") }, func(o *restore.Options) {
+	_, err := b.before(hostapi.ActLock, func() { t.Error("it continues") }, func(o *restore.Options) {
 		o.DryRun, o.Confirm = true, func(context.Context, restore.Plan) (bool, error) { return false, nil }
 	}).Rollback(t.Context(), "")
 	if !errors.Is(err, restore.ErrDeclined) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A runKind is one of the kinds of runs.
@@ -140,7 +141,7 @@ var (
 	allowStep = stepDefinition{
 		kind:    StepAllow,
 		does:    "allow starts again",
-		run:     onEveryMember(ActAllow),
+		run:     onEveryMember(hostapi.ActAllow),
 		done:    (*execution).isAllowed,
 		changes: true,
 	}
@@ -220,7 +221,7 @@ var (
 	allowAbandonedStep = stepDefinition{
 		kind: StepAllow,
 		does: allowStep.does,
-		run:  onEveryMember(ActAllow),
+		run:  onEveryMember(hostapi.ActAllow),
 	}
 )
 
@@ -313,7 +314,7 @@ func as[Side ~struct{ *execution }](
 }
 
 // onEveryMember makes a step's action of an action of the hosts.
-func onEveryMember(a Action) func(*execution, context.Context) (string, error) {
+func onEveryMember(a hostapi.Action) func(*execution, context.Context) (string, error) {
 	return func(x *execution, ctx context.Context) (string, error) { return "", x.applyAll(ctx, a) }
 }
 
@@ -330,11 +331,11 @@ func (r *call) planSteps(kind *runKind) (steps []Step) {
 
 // stopsControlPlane reports whether a member's service stops more than etcd.
 func (r *call) stopsControlPlane() bool {
-	return slices.ContainsFunc(r.targets(), func(m Placed) bool { return m.ServiceProperties().HasControlPlane })
+	return slices.ContainsFunc(r.targets(), func(m hostapi.Placed) bool { return m.ServiceProperties().HasControlPlane })
 }
 
 // all reports whether a condition is true for every member, as last inspected.
-func (x *execution) all(f func(State) bool) bool {
+func (x *execution) all(f func(hostapi.State) bool) bool {
 	for _, s := range x.states {
 		if !f(s) {
 			return false
@@ -343,7 +344,7 @@ func (x *execution) all(f func(State) bool) bool {
 	return true
 }
 
-func isNew(s State) bool { return s.Place == PlaceNew }
+func isNew(s hostapi.State) bool { return s.Place == hostapi.PlaceNew }
 
 // isPrepared reports whether the prepared database is in the spool, or no longer needed there.
 func (x *execution) isPrepared() bool {
@@ -353,8 +354,8 @@ func (x *execution) isPrepared() bool {
 // isStaged reports whether every member has the prepared database, staged or exchanged.
 func (x *execution) isStaged() bool {
 	p := x.plan.Prepared
-	return p != nil && p.predicted() && x.all(func(s State) bool {
-		return isNew(s) || s.Place == PlaceHalf || s.Staged == p.Checksum && s.Intact
+	return p != nil && p.predicted() && x.all(func(s hostapi.State) bool {
+		return isNew(s) || s.Place == hostapi.PlaceHalf || s.Staged == p.Checksum && s.Intact
 	})
 }
 
@@ -366,22 +367,22 @@ func (x *execution) isExchangeBegun() bool {
 }
 
 func (x *execution) isAllowed() bool {
-	return x.all(func(s State) bool { return isNew(s) && !s.Inhibited })
+	return x.all(func(s hostapi.State) bool { return isNew(s) && !s.Inhibited })
 }
 
 func (x *execution) isStarted() bool {
-	return x.all(func(s State) bool {
+	return x.all(func(s hostapi.State) bool {
 		return s.Journal != nil && !s.Journal.Here.StartBegun.IsZero() && !s.Stopped()
 	})
 }
 
 // isReverted reports whether no member has the new data dirs.
 func (x *execution) isReverted() bool {
-	return x.all(func(s State) bool { return s.Journal != nil && s.Journal.Here.SwapBegun.IsZero() })
+	return x.all(func(s hostapi.State) bool { return s.Journal != nil && s.Journal.Here.SwapBegun.IsZero() })
 }
 
 func (x *execution) isRunning() bool {
-	return x.all(func(s State) bool {
+	return x.all(func(s hostapi.State) bool {
 		return !s.Stopped() && !s.Inhibited && (s.Journal == nil || !s.Journal.Here.Stopping)
 	})
 }

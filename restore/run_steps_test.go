@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A run that an earlier version left unfinished has the names of its steps in its journals. Each must still lead to a
@@ -59,7 +61,7 @@ func TestDescribeStage(t *testing.T) {
 	if does, expects := DescribeStage("unknown"); does != "" || expects != "" {
 		t.Errorf("an unknown stage: %q, %q", does, expects)
 	}
-	r := newRestoration(&Options{Members: []Placed{{}, {}}})
+	r := newRestoration(&Options{Members: []hostapi.Placed{{}, {}}})
 	if !slices.ContainsFunc(r.planSteps(&restoreRun),
 		func(s Step) bool { return s.Does == "build new data dirs beside the old ones, 2 in all" }) {
 		t.Error("a plan does not say how many data dirs are built")

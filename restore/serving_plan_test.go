@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/summary"
 )
 
 // The backup has every key when the plan is made, and a client writes while the question is open.
@@ -24,7 +25,7 @@ func TestPlanForServingClusterNamesLaterWrites(t *testing.T) {
 				t.Errorf("the effect of the plan: %+v", e)
 			}
 			var text strings.Builder
-			(&restore.Summary{Out: &text, Now: time.Now()}).Plan(p)
+			(&summary.Writer{Out: &text, Now: time.Now()}).Plan(p)
 			if shown := text.String() + p.Effect.Summary; strings.Contains(shown, "nothing") {
 				t.Errorf("the plan promises too much:\n%s", shown)
 			}

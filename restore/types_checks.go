@@ -2,22 +2,13 @@ package restore
 
 import "github.com/requorum/requorum/internal/message"
 
-// The codes of a host's problems that decisions read.
-const (
-	DataDirCheck     message.Code = "data dir"
-	FlagsCheck       message.Code = "flags"
-	PermissionsCheck message.Code = "permissions"
-	ProgramCheck     message.Code = "program"
-	ServiceCheck     message.Code = "service"
-	TLSFilesCheck    message.Code = "tls files"
-)
-
 // The codes of other checks that decisions read.
 const (
-	contentCheck    message.Code = "content"
+	VersionCheck    message.Code = "server version" // readiness does not count it as a check of the data
+	ContentCheck    message.Code = "content"
 	hostCheck       message.Code = "host"
 	predictionCheck message.Code = "prediction"
-	quorumCheck     message.Code = "quorum"
+	QuorumCheck     message.Code = "quorum"
 )
 
 // Checks are the findings of a plan before anything is changed, or the proof of a run. Their subjects are members. Only
@@ -35,8 +26,8 @@ type checkView struct {
 
 const statusFailed = "failed"
 
-// statusOf returns a severity as plans and reports name it.
-func statusOf(s message.Severity) string {
+// StatusOf returns a severity as plans and reports name it.
+func StatusOf(s message.Severity) string {
 	if s == message.Critical {
 		return statusFailed
 	}
@@ -46,7 +37,7 @@ func statusOf(s message.Severity) string {
 // MarshalJSON implements [json.Marshaler].
 func (all Checks) MarshalJSON() ([]byte, error) {
 	return message.MarshalViews(all, func(f message.Finding) checkView {
-		return checkView{f.Name, f.Subject, statusOf(f.Severity), f.Detail(), f.Quiet}
+		return checkView{f.Name, f.Subject, StatusOf(f.Severity), f.Detail(), f.Quiet}
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -65,7 +66,7 @@ func (e *ChecksError) Error() string {
 // A LockedError names the run that has a member's lock.
 type LockedError struct {
 	Member string
-	Lock   Lock
+	Lock   hostapi.Lock
 	Age    time.Duration // since its last heartbeat
 	// Dead reports that the owner is proven gone: its process does not exist on its host.
 	Dead bool
@@ -77,7 +78,7 @@ func (e *LockedError) Error() string {
 		state = "its process is gone"
 	}
 	advice := "wait for it to end"
-	if e.Dead || e.Age > StaleAfter {
+	if e.Dead || e.Age > hostapi.StaleAfter {
 		advice = fmt.Sprintf("if it is really dead, continue in its place with --take-over %s", e.Lock.Run)
 	}
 	return fmt.Sprintf("%s: run %s of %s on %s (pid %d, since %s) holds the lock of member %s; %s: %s",
@@ -143,46 +144,10 @@ func (e *Stopped) Error() string {
 
 // onHost returns " on HOST", or "" for this machine.
 func onHost(host string) string {
-	if host == "" || host == HostLocal {
+	if host == "" || host == hostapi.HostLocal {
 		return ""
 	}
 	return " on " + host
 }
 
 func (e *Stopped) Unwrap() error { return e.Err }
-
-// HostCode is a kind of error on a host.
-type HostCode string
-
-// The obstacles that a coordinator treats apart. Everything else is an ordinary error.
-const (
-	HostLocked    HostCode = "locked"    // another run has the lock, or took it over
-	HostRunning   HostCode = "running"   // an etcd process uses the member's place
-	HostChanged   HostCode = "changed"   // a directory is not what this run left there
-	HostNotStaged HostCode = "unstaged"  // there is no complete staged member of this run
-	HostInhibited HostCode = "inhibited" // another run forbids a start here
-	HostCommand   HostCode = "command"   // a command of the service failed
-)
-
-// A HostError is an error on a host, in a form that can be sent between machines.
-type HostError struct {
-	Code   HostCode `json:"code"`
-	Member string   `json:"member"`
-	What   string   `json:"what"`             // what was being done and found
-	Advice string   `json:"advice,omitempty"` // what to try
-	Lock   *Lock    `json:"lock,omitempty"`   // with HostLocked
-	Dead   bool     `json:"dead,omitempty"`   // with HostLocked: see [LockedError]
-}
-
-func (e *HostError) Error() string {
-	s := e.Member + ": " + e.What
-	if e.Advice != "" {
-		s += " (" + e.Advice + ")"
-	}
-	return s
-}
-
-func isHost(err error, code HostCode) bool {
-	var h *HostError
-	return errors.As(err, &h) && h.Code == code
-}

@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -24,8 +25,8 @@ import (
 // Options describe what to restore, where, and with which functions. Fields that are not marked as needed have a
 // sensible zero value. A run does not change them.
 type Options struct {
-	Cluster string   // needed
-	Members []Placed // needed: every configured member, also those in Without
+	Cluster string           // needed
+	Members []hostapi.Placed // needed: every configured member, also those in Without
 
 	// The operator's answers; each is the flag of the same name. At can also be [BeforeKey] and a key.
 	At, From       string
@@ -56,8 +57,8 @@ type Options struct {
 	// Finder, if set, finds further agents in the data.
 	Finder agentFinder
 
-	Owner      Owner      // needed: this process, as the owner of locks
-	Repository Repository // needed
+	Owner      hostapi.Owner // needed: this process, as the owner of locks
+	Repository Repository    // needed
 	// Connect makes a client of the named endpoints, with the cluster's TLS and credentials. Needed.
 	Connect func(endpoints []string) (*etcd.Client, error)
 	// Credentials are what Connect logs in with; they are compared with the users in the backup.
@@ -89,7 +90,7 @@ type Options struct {
 
 	// APIServers are the machines of the control plane, if these are not just the hosts of the members. A machine
 	// without a member has only a name and a host.
-	APIServers []Placed
+	APIServers []hostapi.Placed
 	// ControlPlane allows hosts whose certificates and keys do not fit a state of Kubernetes.
 	ControlPlane kube.HostFlags
 
@@ -109,12 +110,6 @@ type Options struct {
 	Progress Progress
 	Log      *slog.Logger
 	Now      func() time.Time
-}
-
-// Placed is a member together with its host.
-type Placed struct {
-	Member
-	On Host
 }
 
 // Credentials are those of the cluster's clients. CommonName is that of the client certificate: etcd uses it for
@@ -200,7 +195,7 @@ func (o *Options) complete() error {
 	}
 	errs = append(errs, o.checkMembers())
 	for _, name := range o.Without {
-		if !slices.ContainsFunc(o.Members, func(m Placed) bool { return m.Name == name }) {
+		if !slices.ContainsFunc(o.Members, func(m hostapi.Placed) bool { return m.Name == name }) {
 			errs = append(errs, fmt.Errorf("--without %s: cluster %s has no such member", name, o.Cluster))
 		}
 	}
@@ -220,7 +215,7 @@ type Elsewhere struct {
 	Connect func() (*etcd.Client, error)
 	// Members are its own, with their hosts: where a survivor is read, if the new cluster is made of one. nil: they are
 	// not known.
-	Members func() ([]Placed, error)
+	Members func() ([]hostapi.Placed, error)
 	Flags   []string // the words that name the new cluster on the command line
 }
 

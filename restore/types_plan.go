@@ -8,6 +8,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/progress"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -44,10 +45,10 @@ type Plan struct {
 	Started   time.Time `json:"started"`
 	Request   Request   `json:"request"`
 
-	Source  Source   `json:"source"`
-	Members []Member `json:"members"`           // that the new cluster is made of
-	Without []string `json:"without,omitempty"` // configured, but left out
-	Checks  Checks   `json:"checks"`
+	Source  Source           `json:"source"`
+	Members []hostapi.Member `json:"members"`           // that the new cluster is made of
+	Without []string         `json:"without,omitempty"` // configured, but left out
+	Checks  Checks           `json:"checks"`
 
 	Token         string `json:"token"` // initial cluster token, fresh
 	TargetVersion string `json:"target_version"`
@@ -60,7 +61,7 @@ type Plan struct {
 	// Effect is what the source changes, compared with the newest known state of the cluster.
 	Effect *history.RestoreEffect `json:"effect,omitempty"`
 	// Disks are the members' disks as the plan of a restore saw them. Plans of earlier versions have nil.
-	Disks map[string]RaftLog `json:"disks,omitzero"`
+	Disks map[string]hostapi.RaftLog `json:"disks,omitzero"`
 	// Sight is what the plan saw of the stores, or nil if it saw them all.
 	Sight *catalog.Sight `json:"sight,omitempty"`
 	// listed are the ids of the backups that the plan saw, and the ends of the streams. A resumed run has none.
@@ -264,7 +265,7 @@ func (p *Plan) diskRevision() (revision int64) {
 // KeepsUsableData reports whether the plan has seen a data dir that a rollback could go back to.
 func (p *Plan) KeepsUsableData() bool {
 	for _, log := range p.Disks {
-		if !log.disk().IsDamaged() {
+		if !log.Disk().IsDamaged() {
 			return true
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // UnmarshalJSON implements [json.Unmarshaler]. Released versions have stored some facts only as sentences, so it fills
@@ -48,7 +49,7 @@ func (s *Source) decodeSentences() {
 
 func (p *Plan) decodeChecks() {
 	for i, c := range p.Checks {
-		if c.Name == FlagsCheck && c.Severity == message.UnknownSeverity && message.AreSeenFlagsRight(c.What) {
+		if c.Name == hostapi.FlagsCheck && c.Severity == message.UnknownSeverity && message.AreSeenFlagsRight(c.What) {
 			p.Checks[i].Quiet = true
 		}
 	}

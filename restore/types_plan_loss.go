@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/internal/decide"
-	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -20,14 +20,9 @@ func (p Plan) Loss() decide.Loss {
 		Effect: p.Effect,
 	}
 	for _, log := range p.Disks {
-		in.Disks = append(in.Disks, log.disk())
+		in.Disks = append(in.Disks, log.Disk())
 	}
 	return in.Loss()
-}
-
-// disk returns what the reply of a host shows of its disk, without the name.
-func (l RaftLog) disk() history.Disk {
-	return history.Disk{Log: history.RaftLog(l), Revision: l.DBRevision}
 }
 
 // noteV2Keys returns the number of v2 keys on the disks that the plan replaces, and adds their loss to its effect.
@@ -50,8 +45,8 @@ func (p *Plan) noteV2Keys() (keys int) {
 
 // mayServeV2 reports whether clients may use API v2: the settings of a member do not exclude that, or a member with v2
 // keys on its disk shows no settings.
-func (p *Plan) mayServeV2(states map[string]State) bool {
-	return slices.ContainsFunc(p.Members, func(m Member) bool {
+func (p *Plan) mayServeV2(states map[string]hostapi.State) bool {
+	return slices.ContainsFunc(p.Members, func(m hostapi.Member) bool {
 		if flags := states[m.Name].Flags; flags != nil {
 			return !flags.WithoutV2
 		}

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // StepKind names a step of a plan.
@@ -95,12 +97,12 @@ func (p *Plan) abandons() bool { return p.Abandoned && p.step(StepRemove) != nil
 
 // opened reports whether clients may have used the run's new cluster. No member starts before all are exchanged: once
 // the journals record the exchange as done, a host without a journal has lost it, and its member may have run.
-func (p *Plan) opened(states map[string]State) bool {
+func (p *Plan) opened(states map[string]hostapi.State) bool {
 	if start := p.step(StepStart); start != nil && !start.Done.IsZero() {
 		return true
 	}
 	exchange := p.step(StepExchange)
-	lost, known := 0, map[string]State{}
+	lost, known := 0, map[string]hostapi.State{}
 	for _, m := range p.Members {
 		if s, ok := states[m.Name]; ok && s.Journal != nil {
 			known[m.Name] = s
@@ -113,7 +115,7 @@ func (p *Plan) opened(states map[string]State) bool {
 
 // mayHaveServed reports whether the new cluster may have answered a client: this run began to start it, or others have
 // started a quorum of its members. Lost members count as started.
-func mayHaveServed(states map[string]State, lost int) bool {
+func mayHaveServed(states map[string]hostapi.State, lost int) bool {
 	opened := lost
 	for _, s := range states {
 		if s.Journal != nil && !s.Journal.Here.StartBegun.IsZero() {
@@ -127,9 +129,9 @@ func mayHaveServed(states map[string]State, lost int) bool {
 }
 
 // noneExchanged reports whether all members have the dirs that they had before the run.
-func noneExchanged(states map[string]State) bool {
+func noneExchanged(states map[string]hostapi.State) bool {
 	for _, s := range states {
-		if s.Place != PlaceOld {
+		if s.Place != hostapi.PlaceOld {
 			return false
 		}
 	}
@@ -158,10 +160,10 @@ func (p *Plan) stoppedAt() time.Time {
 }
 
 // writtenSince returns the old members whose raft logs were written to after the run was planned or had stopped them.
-func (p *Plan) writtenSince(states map[string]State) (names []string) {
+func (p *Plan) writtenSince(states map[string]hostapi.State) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(states)) {
 		s := states[name]
-		if s.Journal == nil || s.Place != PlaceOld {
+		if s.Journal == nil || s.Place != hostapi.PlaceOld {
 			continue
 		}
 		last := s.Journal.Here.LastWrite

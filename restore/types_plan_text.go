@@ -88,7 +88,7 @@ func (p Plan) describeRestore(line lineWriter) {
 			fine++
 			continue
 		}
-		line(statusOf(c.Severity), "%s", c)
+		line(StatusOf(c.Severity), "%s", c)
 	}
 	if fine > 0 {
 		line("ok", "%s of hosts, data and cluster", catalog.Count(fine, "check"))
@@ -114,7 +114,7 @@ func (p Plan) describeReplacement(line lineWriter) {
 	line("cluster", "%s, revision %d; %s stay, of which serve: %s", p.Replace.ClusterID, p.Source.Revision,
 		catalog.Count(len(p.Replace.Voters), "voting member"), strings.Join(p.Replace.Serving, ", "))
 	for _, c := range p.Checks {
-		line(statusOf(c.Severity), "%s", c)
+		line(StatusOf(c.Severity), "%s", c)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -187,9 +188,9 @@ func (c Changed) String() string {
 
 // A HostRun is a run according to the journals on the hosts.
 type HostRun struct {
-	Plan     Plan     `json:"plan"`
-	Ended    bool     `json:"ended"`
-	Members  []string `json:"members"`        // that hold its journal
-	Lock     *Lock    `json:"lock,omitempty"` // of the process that works on it, if any
-	LockDead bool     `json:"lock_dead,omitempty"`
+	Plan     Plan          `json:"plan"`
+	Ended    bool          `json:"ended"`
+	Members  []string      `json:"members"`        // that hold its journal
+	Lock     *hostapi.Lock `json:"lock,omitempty"` // of the process that works on it, if any
+	LockDead bool          `json:"lock_dead,omitempty"`
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // The code in check*.go tries out a configuration for requorum config check: its files, endpoints, hosts and stores.
@@ -41,7 +41,7 @@ type CheckOptions struct {
 // A CheckedCluster has the functions that reach a cluster and the machines of its members.
 type CheckedCluster struct {
 	check.Target
-	Host        func(config.Member) (restore.Host, error)
+	Host        func(config.Member) (hostapi.Host, error)
 	ProbeDrills config.Probe
 }
 

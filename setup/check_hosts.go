@@ -8,7 +8,7 @@ import (
 	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/ssh"
 )
 
@@ -49,7 +49,7 @@ func (c clusterProbe) probeHost(ctx context.Context, members []int) (problems []
 	}
 	for _, i := range members {
 		m := c.settings.Members[i].Restored()
-		s, err := h.Inspect(ctx, restore.InspectRequest{Member: m, Deep: true})
+		s, err := h.Inspect(ctx, hostapi.InspectRequest{Member: m, Deep: true})
 		if err != nil {
 			c.warn("cluster %s: data_dir was not checked: %v", c.Name, err)
 			continue
@@ -68,15 +68,15 @@ func (c clusterProbe) probeHost(ctx context.Context, members []int) (problems []
 
 // wrongDataDir returns what is wrong with the data_dir of an inspected member, and what to try. It returns "" if
 // nothing is, or if this user may not know.
-func wrongDataDir(m restore.Member, s restore.State) (what, advice string) {
+func wrongDataDir(m hostapi.Member, s hostapi.State) (what, advice string) {
 	if s.OtherDir != "" {
 		return fmt.Sprintf("etcd runs on %s, not on %s", s.OtherDir, m.DataDir), "correct data_dir"
 	}
 	for _, p := range s.Problems {
 		switch p.Check {
-		case restore.PermissionsCheck:
+		case hostapi.PermissionsCheck:
 			return "", ""
-		case restore.DataDirCheck:
+		case hostapi.DataDirCheck:
 			return p.Detail, ""
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/network"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
 	"github.com/requorum/requorum/storage/catalog"
@@ -52,8 +52,8 @@ type Cluster struct {
 type foundMember struct {
 	etcd.Member
 	host    string // as ssh://USER@HOST; empty for this machine
-	flags   *restore.Flags
-	service restore.Service
+	flags   *hostapi.Flags
+	service hostapi.Service
 	problem error
 	// fleeting is [local.Server.Fleeting].
 	fleeting  string
@@ -67,7 +67,7 @@ func (m *foundMember) runBy(s local.Server) {
 
 // complete reports whether a restore could rebuild the member.
 func (m foundMember) complete() bool {
-	return m.flags != nil && m.flags.DataDir != "" && m.service != restore.Service{} && m.container.Obstacle == ""
+	return m.flags != nil && m.flags.DataDir != "" && m.service != hostapi.Service{} && m.container.Obstacle == ""
 }
 
 func (c *Cluster) complete() bool {
@@ -113,7 +113,7 @@ func (c *Cluster) String() string {
 			text += fmt.Sprintf("\nwarning: cannot see how %s runs: %s", cmp.Or(m.Name, first(m.PeerURLs)),
 				oneLine(m.problem))
 		}
-		if m.flags != nil && m.service == (restore.Service{}) && c.distribution == nil {
+		if m.flags != nil && m.service == (hostapi.Service{}) && c.distribution == nil {
 			text += fmt.Sprintf("\nwarning: it is unknown what starts %s: for a restore, write its start, stop and status "+
 				"commands into the configuration, such as podman start NAME, or its systemd unit", m.Name)
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/docker"
 	"github.com/requorum/requorum/internal/network"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
 )
 
@@ -41,11 +41,11 @@ func Containers(ctx context.Context) (map[string]Container, error) {
 }
 
 // isContainer reports whether the service of a server is a container of Docker.
-func isContainer(s local.Server) bool { return s.Service.Kind() == restore.ServiceDocker }
+func isContainer(s local.Server) bool { return s.Service.Kind() == hostapi.ServiceDocker }
 
 // describeContainers returns the containers of the servers that have one, by name.
 func describeContainers(ctx context.Context, servers []local.Server) (map[string]Container, error) {
-	described, flags := map[string]Container{}, map[string]*restore.Flags{}
+	described, flags := map[string]Container{}, map[string]*hostapi.Flags{}
 	for _, s := range servers {
 		if isContainer(s) {
 			flags[s.Service.Docker] = s.Flags
@@ -69,7 +69,7 @@ func describeContainers(ctx context.Context, servers []local.Server) (map[string
 	return described, nil
 }
 
-func describeContainer(ctx context.Context, engine *docker.Engine, found docker.Container, f *restore.Flags) (
+func describeContainer(ctx context.Context, engine *docker.Engine, found docker.Container, f *hostapi.Flags) (
 	c Container, err error) {
 	c.Engine, err = engine.Locate(ctx)
 	if err == nil {
@@ -90,7 +90,7 @@ func describeContainer(ctx context.Context, engine *docker.Engine, found docker.
 }
 
 // explainDataDir returns why the data dir of a container has no path on this machine.
-func explainDataDir(ctx context.Context, engine *docker.Engine, c docker.Container, f *restore.Flags) error {
+func explainDataDir(ctx context.Context, engine *docker.Engine, c docker.Container, f *hostapi.Flags) error {
 	if !f.Complete {
 		return fmt.Errorf("a script of container %s chooses the data dir: run init as root, while etcd runs", c.Name())
 	}
@@ -99,7 +99,7 @@ func explainDataDir(ctx context.Context, engine *docker.Engine, c docker.Contain
 }
 
 // chooseURLs finds the URLs of a container by those that its etcd advertises.
-func (c *Container) chooseURLs(ctx context.Context, f *restore.Flags) {
+func (c *Container) chooseURLs(ctx context.Context, f *hostapi.Flags) {
 	advertised, err := url.Parse(clientURLs(local.Server{Flags: f})[0])
 	if err != nil {
 		return

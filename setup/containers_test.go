@@ -6,7 +6,7 @@ import (
 
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/docker"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // The URLs that init writes lead to the container after each start, and to no other etcd on the machine.
@@ -26,7 +26,7 @@ func TestURLsOfContainer(t *testing.T) {
 		{"http://0.0.0.0:2379", "http://192.0.2.1:2380", both, "http://192.0.2.1:12379", "http://127.0.0.1:12379"},
 	} {
 		got := Container{Network: docker.Network{Container: "c1", IPs: []string{"172.18.0.2"}, Ports: c.ports}}
-		got.chooseURLs(t.Context(), &restore.Flags{AdvertiseClient: []string{c.client}, AdvertisePeer: []string{c.peer}})
+		got.chooseURLs(t.Context(), &hostapi.Flags{AdvertiseClient: []string{c.client}, AdvertisePeer: []string{c.peer}})
 		if got.ClientURL != c.clientURL || got.Endpoint != c.endpoint || got.HasMachineAddress != (c.peer != "") {
 			t.Errorf("%+v: got %+v", c, got)
 		}
@@ -42,7 +42,7 @@ func TestServiceNeedsPublishedPortElsewhere(t *testing.T) {
 	}{
 		{config.Member{Host: "ssh://root@192.0.2.1", ClientURL: "http://192.0.2.1:2379"}, false},
 		{config.Member{Host: "ssh://root@192.0.2.1", ClientURL: unpublished}, true},
-		{config.Member{Host: restore.HostLocal, ClientURL: unpublished}, false},
+		{config.Member{Host: hostapi.HostLocal, ClientURL: unpublished}, false},
 	} {
 		c.member.Service.Docker = "etcd"
 		err := refuseDockerAddress(t.Context(), &config.Cluster{Members: []config.Member{c.member},

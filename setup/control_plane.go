@@ -18,7 +18,7 @@ import (
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/network"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
 )
@@ -63,7 +63,7 @@ func (p controlPlane) hosts(login func(address string) string) (hosts []string) 
 		case network.IsOwnAddress(m.manifests.Server.Address) && !network.IsLoopbackHost(m.manifests.Server.Address):
 			hosts = append(hosts, login(m.manifests.Server.Address))
 		default:
-			hosts = append(hosts, restore.HostLocal)
+			hosts = append(hosts, hostapi.HostLocal)
 		}
 	}
 	return hosts
@@ -179,14 +179,14 @@ func (s controlPlaneSearch) logIn(ctx context.Context, address string) foundMach
 func (s controlPlaneSearch) readManifests(ctx context.Context, m foundMachine) (*kube.ControlPlaneHost, error) {
 	ctx, cancel := timeout.Limit(ctx, cluster.HostTimeout, fmt.Errorf("no answer for %s", cluster.HostTimeout))
 	defer cancel()
-	var host restore.Host = local.New(local.Options{})
+	var host hostapi.Host = local.New(local.Options{})
 	if m.host != "" {
 		var err error
 		if host, err = s.hosts.Host(m.host); err != nil {
 			return nil, err
 		}
 	}
-	request := restore.InspectRequest{ControlPlane: true}
+	request := hostapi.InspectRequest{ControlPlane: true}
 	if m.member != nil {
 		request.Member.Service.StaticPod = m.member.service.StaticPod
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
 )
 
@@ -136,7 +136,7 @@ func chooseServer(servers []local.Server, dataDir string) (local.Server, error) 
 	case dataDir != "" && len(servers) == 1 && servers[0].Flags.DataDir == "": // a script or a variable hides it
 		servers[0].Flags.DataDir = dataDir
 	case dataDir != "":
-		return local.Server{Flags: &restore.Flags{DataDir: dataDir}}, nil
+		return local.Server{Flags: &hostapi.Flags{DataDir: dataDir}}, nil
 	case len(servers) > 1:
 		return local.Server{}, askForDataDir(servers)
 	case len(servers) == 0 || servers[0].Flags.DataDir == "":
@@ -281,7 +281,7 @@ func (c *Cluster) assumeLayout() {
 	model := c.members[i]
 	for i, m := range c.members {
 		if m.flags == nil && m.host != "" {
-			c.members[i].flags = &restore.Flags{DataDir: model.flags.DataDir, WALDir: model.flags.WALDir}
+			c.members[i].flags = &hostapi.Flags{DataDir: model.flags.DataDir, WALDir: model.flags.WALDir}
 			c.members[i].service = model.service
 			if len(m.ClientURLs) == 0 {
 				c.members[i].ClientURLs = m.atPeerHost(first(model.ClientURLs))

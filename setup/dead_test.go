@@ -12,7 +12,7 @@ import (
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/etcdtest"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
 )
 
@@ -60,13 +60,13 @@ func TestDeadDataNamesMembersAndScopes(t *testing.T) {
 func TestEarlierRepairNamesMembersAndScopes(t *testing.T) {
 	dir := t.TempDir()
 	server := func(dataDir, peerURL string) local.Server {
-		return local.Server{Flags: &restore.Flags{Name: "a", DataDir: dataDir, AdvertisePeer: []string{peerURL}}}
+		return local.Server{Flags: &hostapi.Flags{Name: "a", DataDir: dataDir, AdvertisePeer: []string{peerURL}}}
 	}
 	first := Cluster{scopes: []foundScope{{namespace: "/service", name: "main", rest: []string{"http://a:8008"}}}}
 	for _, name := range []string{"a", "b"} {
 		m := asFound(config.Member{Name: name, PeerURL: config.URL("http://" + name + ":2380"),
 			ClientURL: config.URL("http://" + name + ":2379")})
-		m.flags, m.service = &restore.Flags{DataDir: "/data"}, restore.Service{Systemd: "etcd"}
+		m.flags, m.service = &hostapi.Flags{DataDir: "/data"}, hostapi.Service{Systemd: "etcd"}
 		first.members = append(first.members, m)
 	}
 	first.members[1].host = "ssh://root@b"
@@ -128,8 +128,8 @@ func TestUnpublishedClientURLs(t *testing.T) {
 			PeerURLs: []string{"https://" + host + ":2380"}, ClientURLs: published}
 	}
 	c := Cluster{members: []foundMember{member("seen"), member("unseen"), member("published", "http://other:1")}}
-	c.members[0].runBy(local.Server{Service: restore.Service{Systemd: "etcd"},
-		Flags: &restore.Flags{DataDir: "/data", AdvertiseClient: []string{"https://advertised:4001"}}})
+	c.members[0].runBy(local.Server{Service: hostapi.Service{Systemd: "etcd"},
+		Flags: &hostapi.Flags{DataDir: "/data", AdvertiseClient: []string{"https://advertised:4001"}}})
 	if (&Cluster{members: c.members[:1]}).complete() {
 		t.Error("a member without a client URL counts as complete")
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/network"
 	"github.com/requorum/requorum/internal/setting"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // settingsURL is the page of the manual about the configuration.
@@ -264,7 +264,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 	}
 	line("    %smembers:", comment)
 	for _, m := range d.found.members {
-		var flags restore.Flags
+		var flags hostapi.Flags
 		if m.flags != nil {
 			flags = *m.flags
 		}
@@ -288,9 +288,9 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s    wal_dir: %s", comment, setting.Scalar(flags.WALDir))
 		}
 		switch s := m.service; {
-		case s == restore.Service{} && m.flags == nil:
+		case s == hostapi.Service{} && m.flags == nil:
 			line("    %s    service: {systemd: ?}", comment)
-		case s == restore.Service{}:
+		case s == hostapi.Service{}:
 			line("    %s    # init found no unit for it, and repeats only your own commands with an absolute", comment)
 			line("    %s    # --data-dir or --config-file and no ETCD_ variables. A unit is {systemd: NAME}.", comment)
 			line("    %s    service: {start: ?, stop: ?, status: ?}", comment)

@@ -11,7 +11,7 @@ import (
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/etcdtest/schematest"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
 )
 
@@ -22,8 +22,8 @@ func TestDraftOfOtherMachines(t *testing.T) {
 			ClientURLs: []string{"https://" + ip + ":2379"}}
 	}
 	d := Draft{Cluster: "dcs", Host: "a", found: &Cluster{members: []foundMember{
-		{Member: member("etcd1", "10.0.0.1"), flags: &restore.Flags{DataDir: "/var/lib/etcd"},
-			service: restore.Service{Systemd: "etcd"}},
+		{Member: member("etcd1", "10.0.0.1"), flags: &hostapi.Flags{DataDir: "/var/lib/etcd"},
+			service: hostapi.Service{Systemd: "etcd"}},
 		{Member: member("etcd2", "10.0.0.2")},
 	}, scopes: []foundScope{{name: "main", rest: []string{"http://10.0.1.1:8008"}}}}}
 	d.Endpoints = []string{"https://10.0.0.1:2379"}
@@ -107,11 +107,11 @@ func TestDraftSchedulesDrill(t *testing.T) {
 // The URL would lead every machine to its own member.
 func TestDraftOfUnspecifiedClientURL(t *testing.T) {
 	const anywhere = "http://0.0.0.0:2379"
-	member := func(name, peerURL string, flags *restore.Flags) foundMember {
+	member := func(name, peerURL string, flags *hostapi.Flags) foundMember {
 		return foundMember{Member: etcd.Member{Name: name, PeerURLs: []string{peerURL}, ClientURLs: []string{anywhere}},
-			flags: flags, service: restore.Service{Systemd: "etcd"}}
+			flags: flags, service: hostapi.Service{Systemd: "etcd"}}
 	}
-	seen := &restore.Flags{DataDir: "/var/lib/etcd"}
+	seen := &hostapi.Flags{DataDir: "/var/lib/etcd"}
 	for want, members := range map[string][]foundMember{
 		"client_url: http://127.0.0.1:2379": {member("only", "http://0.0.0.0:2380", seen)},
 		"client_url: http://db2:2379":       {member("m1", "http://db1:2380", seen), member("m2", "http://db2:2380", seen)},
@@ -127,7 +127,7 @@ func TestDraftOfUnspecifiedClientURL(t *testing.T) {
 
 	configured := member("only", defaultPeerURL, nil)
 	configured.ClientURLs = []string{configured.clientURL()}
-	if !configured.isRunBy(local.Server{Flags: &restore.Flags{Name: "only", AdvertiseClient: []string{anywhere}}}) {
+	if !configured.isRunBy(local.Server{Flags: &hostapi.Flags{Name: "only", AdvertiseClient: []string{anywhere}}}) {
 		t.Error("a member from an earlier configuration is not recognized as its server")
 	}
 }

@@ -7,14 +7,14 @@ import (
 
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
 )
 
 func TestFindTarget(t *testing.T) {
-	a := &restore.Flags{DataDir: t.TempDir(), AdvertiseClient: []string{"http://a:2379"}}
-	b := &restore.Flags{DataDir: t.TempDir(), AdvertiseClient: []string{"http://b:2379"}}
-	both := []local.Server{{Flags: a}, {Flags: b, Service: restore.Service{Docker: "b"}}}
+	a := &hostapi.Flags{DataDir: t.TempDir(), AdvertiseClient: []string{"http://a:2379"}}
+	b := &hostapi.Flags{DataDir: t.TempDir(), AdvertiseClient: []string{"http://b:2379"}}
+	both := []local.Server{{Flags: a}, {Flags: b, Service: hostapi.Service{Docker: "b"}}}
 	elsewhere := []string{"http://c:2379"}
 
 	for name, test := range map[string]struct {

@@ -14,7 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/docker"
 	"github.com/requorum/requorum/internal/network"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
 )
 
@@ -168,7 +168,7 @@ func (h machine) withClientURLs() []local.Server {
 // asMembers returns containers as far as a connection to them needs a member.
 func (h machine) asMembers(names []string) (members []config.Member) {
 	for _, name := range names {
-		members = append(members, config.Member{Name: name, Host: restore.HostLocal,
+		members = append(members, config.Member{Name: name, Host: hostapi.HostLocal,
 			ClientURL: config.URL(h.containers[name].ClientURL), Service: config.Service{Docker: name}})
 	}
 	return members

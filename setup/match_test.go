@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/cluster"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
 )
 
@@ -33,7 +33,7 @@ func TestServerIsMatchedToItsMember(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := foundMember{Name: c.member.name, PeerURLs: []string{c.member.peer},
 				ClientURLs: []string{c.member.client}}
-			s := local.Server{Flags: &restore.Flags{Name: c.server.name, AdvertisePeer: []string{c.server.peer},
+			s := local.Server{Flags: &hostapi.Flags{Name: c.server.name, AdvertisePeer: []string{c.server.peer},
 				AdvertiseClient: []string{c.server.client}}}
 
 			if got := (machine{servers: []local.Server{s}}).assign(&m); got != c.want {

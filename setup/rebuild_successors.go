@@ -14,7 +14,7 @@ import (
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/network"
 	"github.com/requorum/requorum/internal/setting"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A Successor is a new machine in the place of a lost one.
@@ -145,7 +145,7 @@ func succeed(m config.Member, s Successor, here Machine, moved map[string]string
 	m.PeerURL, m.ClientURL = config.URL(move(string(m.PeerURL), own)), config.URL(move(string(m.ClientURL), own))
 
 	switch {
-	case m.Host != restore.HostLocal:
+	case m.Host != hostapi.HostLocal:
 		m.Host, m.LocalOn = config.Host(move(string(m.Host), own)), ""
 	case !here.HasAddress(s.Address):
 		m.Host, m.LocalOn = config.Host(cluster.SSHHost("root", []string{string(m.PeerURL)})), ""

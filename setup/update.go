@@ -20,7 +20,7 @@ import (
 	"github.com/requorum/requorum/internal/network"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
 	"github.com/requorum/requorum/storage/catalog"
@@ -226,17 +226,17 @@ func (o UpdateOptions) refuseUnusedData(ctx context.Context, voters []foundMembe
 }
 
 // checkOldDirs returns what the host of a voter finds if its present service is to run on the configured directories.
-func (o UpdateOptions) checkOldDirs(ctx context.Context, v foundMember, m restore.Member) ([]restore.Problem, error) {
+func (o UpdateOptions) checkOldDirs(ctx context.Context, v foundMember, m hostapi.Member) ([]hostapi.Problem, error) {
 	host, err := o.connectHost(config.Host(v.host))
 	if err != nil {
 		return nil, err
 	}
 	m.Service = v.service
-	s, err := host.Inspect(ctx, restore.InspectRequest{Member: m, Deep: true})
+	s, err := host.Inspect(ctx, hostapi.InspectRequest{Member: m, Deep: true})
 	return s.Problems, err
 }
 
-func (o UpdateOptions) connectHost(host config.Host) (restore.Host, error) {
+func (o UpdateOptions) connectHost(host config.Host) (hostapi.Host, error) {
 	if host == "" || host.Local() {
 		return local.New(local.Options{}), nil
 	}
@@ -267,7 +267,7 @@ func (o UpdateOptions) inspect(ctx context.Context, voters []foundMember) error 
 	if err != nil {
 		return err
 	}
-	near := here.around(containersOn(restore.HostLocal, o.members()))
+	near := here.around(containersOn(hostapi.HostLocal, o.members()))
 	var all sync.WaitGroup
 	for i := range voters {
 		m := &voters[i]

@@ -10,7 +10,7 @@ import (
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A keptMember is configured, and no voter. An update keeps it, because only the file has its host and its data dir.
@@ -57,7 +57,7 @@ func (o UpdateOptions) findUnfinishedRun(ctx context.Context, m config.Member) s
 	if err != nil {
 		return ""
 	}
-	s, err := host.Inspect(ctx, restore.InspectRequest{Member: m.Restored()})
+	s, err := host.Inspect(ctx, hostapi.InspectRequest{Member: m.Restored()})
 	if err != nil || s.Journal == nil || !s.Journal.Ended.IsZero() {
 		return ""
 	}

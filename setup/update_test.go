@@ -11,7 +11,7 @@ import (
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/etcdtest/schematest"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 func fileWithMembers() string {
@@ -33,8 +33,8 @@ func surveyOf(hosts ...string) survey {
 	for i, h := range hosts {
 		m := etcd.Member{ID: uint64(i + 1), Name: h, PeerURLs: []string{"http://" + h + ":2"},
 			ClientURLs: []string{"http://" + h + ":1"}}
-		s.voters = append(s.voters, foundMember{Member: m, host: "ssh://" + h, flags: &restore.Flags{DataDir: "/etcd"},
-			service: restore.Service{Systemd: "etcd"}})
+		s.voters = append(s.voters, foundMember{Member: m, host: "ssh://" + h, flags: &hostapi.Flags{DataDir: "/etcd"},
+			service: hostapi.Service{Systemd: "etcd"}})
 		s.answers[m.ClientURLs[0]] = m.ID
 	}
 	return s
@@ -101,8 +101,8 @@ func TestUpdate(t *testing.T) {
 }
 
 func TestStartCommandFollowsTheProgram(t *testing.T) {
-	seen := foundMember{flags: &restore.Flags{DataDir: "/etcd"},
-		service: restore.Service{Start: "cd /x && exec '/new one/etcd' --name a &"}}
+	seen := foundMember{flags: &hostapi.Flags{DataDir: "/etcd"},
+		service: hostapi.Service{Start: "cd /x && exec '/new one/etcd' --name a &"}}
 	const released = "pgrep --ns $$ --nslist pid -U 0 -f -- etcd"
 	for _, c := range []struct{ start, status, want string }{
 		{"cd / && exec /old/etcd --name a --edited &", "", "cd / && exec '/new one/etcd' --name a --edited &"},

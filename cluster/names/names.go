@@ -10,7 +10,7 @@ import (
 
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/summary"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -37,7 +37,7 @@ func (n StoredName) Describe(now time.Time) string {
 	if m.ID == "" {
 		return "last backup not known"
 	}
-	text := "last backup of " + restore.FormatMoment(m.Time, now)
+	text := "last backup of " + summary.FormatMoment(m.Time, now)
 	if m.Host != "" {
 		text += " by host " + message.SafeLine(m.Host)
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest/command"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // configure writes requorum.yaml.
@@ -50,7 +50,7 @@ func (l *lab) configure() {
 	for _, m := range l.etcd.Members {
 		c := l.withBarriers(m.Commands(l.t))
 		line("      - {name: %s, host: %s, peer_url: %q, client_url: %q, data_dir: %s,", m.Name,
-			cmp.Or(l.hosts[m.Name], l.sshURL, restore.HostLocal), m.PeerURL, m.ClientURL, m.DataDir)
+			cmp.Or(l.hosts[m.Name], l.sshURL, hostapi.HostLocal), m.PeerURL, m.ClientURL, m.DataDir)
 		line("         service: {start: %s, stop: %s, status: %s, inhibit: %s, allow: %s}}",
 			c.Start, c.Stop, c.Status, c.Inhibit, c.Allow)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -100,7 +101,7 @@ type firstCall struct {
 func (c *firstCall) isCopy() bool { return c.options.Elsewhere != nil }
 
 // ChooseMembers arranges the new cluster, and refuses while a member runs or the only data dir has data.
-func (c *firstCall) ChooseMembers(ctx context.Context, ofSource, newest []catalog.Member) ([]restore.Member, error) {
+func (c *firstCall) ChooseMembers(ctx context.Context, ofSource, newest []catalog.Member) ([]hostapi.Member, error) {
 	if !c.isCopy() {
 		c.old = oldCluster{ofSource: ofSource, newest: newest}
 	}
@@ -127,7 +128,7 @@ func (c *firstCall) ChooseMembers(ctx context.Context, ofSource, newest []catalo
 		return members, err
 	}
 
-	members[0].Host, members[0].DataDir, members[0].WALDir = restore.HostLocal, c.request.DataDir, c.request.WALDir
+	members[0].Host, members[0].DataDir, members[0].WALDir = hostapi.HostLocal, c.request.DataDir, c.request.WALDir
 	if c.unused = c.place.findUnused(); c.unused != nil { // only the whole plan shows whether it is this restore
 		return members, nil
 	}

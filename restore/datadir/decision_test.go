@@ -15,12 +15,13 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 func savedDecision(t *testing.T, format int) (Decision, string) {
 	t.Helper()
 	d := Decision{Format: format, Plan: restore.Plan{Token: "token", Started: time.Unix(1e9, 0).UTC(),
-		Members: []restore.Member{{Name: "a"}}, Prepared: &restore.Prepared{Revision: 7}}}
+		Members: []hostapi.Member{{Name: "a"}}, Prepared: &restore.Prepared{Revision: 7}}}
 	path := filepath.Join(t.TempDir(), "file")
 	if err := d.save(t.Context(), path, strings.NewReader("database")); err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/timeout"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -88,8 +89,8 @@ func (s *search) addCandidates(urls []string) {
 }
 
 // missing returns the members that are expected, and have not answered.
-func (s *search) missing() []restore.Member {
-	return slices.DeleteFunc(slices.Clone(s.plan.Members), func(m restore.Member) bool {
+func (s *search) missing() []hostapi.Member {
+	return slices.DeleteFunc(slices.Clone(s.plan.Members), func(m hostapi.Member) bool {
 		return s.found[m.Name] != "" || slices.Contains(s.options.Without, m.Name)
 	})
 }
@@ -176,7 +177,7 @@ func (s *search) addListed(ctx context.Context, endpoints []string) {
 }
 
 // mayBeStarting reports whether a missing member can still answer without the help of a person.
-func (s *search) mayBeStarting(m restore.Member) bool {
+func (s *search) mayBeStarting(m hostapi.Member) bool {
 	return slices.ContainsFunc(append([]string{m.ClientURL}, s.options.Endpoints...), func(url string) bool {
 		err := s.failures[url]
 		isRejected := errors.Is(err, etcd.ErrAuth) || errors.Is(err, etcd.ErrTLS) || errors.Is(err, errOtherCluster)
@@ -185,7 +186,7 @@ func (s *search) mayBeStarting(m restore.Member) bool {
 }
 
 // explain returns why members were not found, and how to continue.
-func (s *search) explain(missing []restore.Member) error {
+func (s *search) explain(missing []hostapi.Member) error {
 	names := namesOf(listPlanned(missing))
 	err := errors.New("not every restored member answers, so nothing was proven or released")
 	for _, m := range missing {

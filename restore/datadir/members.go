@@ -15,7 +15,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/network"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -86,7 +86,7 @@ func refuseChangedMembers(then, now []catalog.Member) error {
 }
 
 // arrange returns the members of the new cluster, ordered by name.
-func (l Layout) arrange(old oldCluster) ([]restore.Member, error) {
+func (l Layout) arrange(old oldCluster) ([]hostapi.Member, error) {
 	if err := checkNames("--without", l.Without, old.voterNames()); err != nil {
 		return nil, err
 	}
@@ -109,10 +109,10 @@ func (l Layout) arrange(old oldCluster) ([]restore.Member, error) {
 		return nil, err
 	}
 
-	var members []restore.Member
+	var members []hostapi.Member
 	for _, m := range listed {
 		members = append(members,
-			restore.Member{Name: m.Name, PeerURL: strings.Join(m.PeerURLs, ","), ClientURL: guessClientURL(m, old)})
+			hostapi.Member{Name: m.Name, PeerURL: strings.Join(m.PeerURLs, ","), ClientURL: guessClientURL(m, old)})
 	}
 	return members, nil
 }
@@ -244,7 +244,7 @@ func namesOf(members []catalog.Member) (names []string) {
 }
 
 // listPlanned returns the members of a plan as a backup would list them.
-func listPlanned(members []restore.Member) (listed []catalog.Member) {
+func listPlanned(members []hostapi.Member) (listed []catalog.Member) {
 	for _, m := range members {
 		listed = append(listed, catalog.Member{Name: m.Name, PeerURLs: strings.Split(m.PeerURL, ",")})
 	}

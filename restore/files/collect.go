@@ -12,14 +12,14 @@ import (
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // hostTimeout limits how long one host can delay a backup.
 const hostTimeout = time.Minute
 
-// An OpenHost returns the host that [restore.Member].Host names.
-type OpenHost func(host string) (restore.Host, error)
+// An OpenHost returns the host that [hostapi.Member].Host names.
+type OpenHost func(host string) (hostapi.Host, error)
 
 // A Collector reads the files for a backup.
 type Collector struct {
@@ -28,8 +28,8 @@ type Collector struct {
 	IsEncrypted bool     // the backup is; otherwise no file is read
 
 	Copies  disk.Copies      // preferred to the hosts
-	Members []restore.Member // the machines that have the files
-	Here    restore.Host     // this machine
+	Members []hostapi.Member // the machines that have the files
+	Here    hostapi.Host     // this machine
 	// Connect is called at most once by each Collect, which then calls disconnect.
 	Connect func() (open OpenHost, disconnect func() error, err error)
 }
@@ -94,11 +94,11 @@ func failAll(paths []string, err error) map[string]error {
 // readOnHosts reads each path on the first host that has it, and returns the first error of each other path. This
 // machine comes first. It counts only if it is one of the machines or there are none, because it can belong to
 // another cluster.
-func readOnHosts(ctx context.Context, members []restore.Member, paths []string,
+func readOnHosts(ctx context.Context, members []hostapi.Member, paths []string,
 	open OpenHost) (kube.FileSet, map[string]error) {
-	hosts := slices.DeleteFunc(slices.Clone(members), func(m restore.Member) bool { return m.Host == restore.HostLocal })
+	hosts := slices.DeleteFunc(slices.Clone(members), func(m hostapi.Member) bool { return m.Host == hostapi.HostLocal })
 	if len(members) == 0 || len(hosts) < len(members) {
-		hosts = slices.Insert(hosts, 0, restore.Member{Name: "this machine", Host: restore.HostLocal})
+		hosts = slices.Insert(hosts, 0, hostapi.Member{Name: "this machine", Host: hostapi.HostLocal})
 	}
 	set, failed := kube.FileSet{}, failAll(paths, nil)
 	for _, m := range hosts {
@@ -107,7 +107,7 @@ func readOnHosts(ctx context.Context, members []restore.Member, paths []string,
 			var f kube.File
 			host, err := open(m.Host)
 			if err == nil {
-				f, err = inspect(ctx, restore.Placed{Member: m, On: host}, path)
+				f, err = inspect(ctx, hostapi.Placed{Member: m, On: host}, path)
 			}
 			if err != nil || f.Missing {
 				failed[path] = cmp.Or(failed[path], err, fmt.Errorf("it does not exist on %s", m.Name))
@@ -123,12 +123,12 @@ func readOnHosts(ctx context.Context, members []restore.Member, paths []string,
 
 // readAPIServer returns what the static pod of an API server on a host is configured with. The result is empty after
 // an error, and if manifest is "".
-func readAPIServer(ctx context.Context, host restore.Host, manifest string) (kube.ControlPlaneHost, error) {
+func readAPIServer(ctx context.Context, host hostapi.Host, manifest string) (kube.ControlPlaneHost, error) {
 	if manifest == "" {
 		return kube.ControlPlaneHost{}, nil
 	}
-	s, err := host.Inspect(ctx, restore.InspectRequest{ControlPlane: true,
-		Member: restore.Member{Service: restore.Service{StaticPod: manifest}}})
+	s, err := host.Inspect(ctx, hostapi.InspectRequest{ControlPlane: true,
+		Member: hostapi.Member{Service: hostapi.Service{StaticPod: manifest}}})
 	if err != nil {
 		return kube.ControlPlaneHost{}, err
 	}
@@ -139,8 +139,8 @@ func readAPIServer(ctx context.Context, host restore.Host, manifest string) (kub
 	return *s.ControlPlane, nil
 }
 
-func inspect(ctx context.Context, m restore.Placed, path string) (kube.File, error) {
-	s, err := m.On.Inspect(ctx, restore.InspectRequest{Member: m.Member, File: path})
+func inspect(ctx context.Context, m hostapi.Placed, path string) (kube.File, error) {
+	s, err := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, File: path})
 	if err != nil || s.File == nil {
 		return kube.File{}, cmp.Or(err, fmt.Errorf("the host of %s reads no files", m.Name))
 	}

@@ -7,12 +7,12 @@ import (
 	"encoding/pem"
 
 	"github.com/requorum/requorum/internal/kube"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // findKeptCA returns the stored files that would break the TLS of etcd on a machine: the CA at path and its key, if the
 // machine has another CA there, and no stored certificate comes with the old one.
-func findKeptCA(ctx context.Context, m restore.Placed, path string, stored kube.FileSet) ([]string, error) {
+func findKeptCA(ctx context.Context, m hostapi.Placed, path string, stored kube.FileSet) ([]string, error) {
 	ca := stored[path]
 	if ca == nil || hasIssued(ca, stored) {
 		return nil, nil

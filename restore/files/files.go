@@ -16,7 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -24,7 +24,7 @@ import (
 
 // A Request is what restore-files is asked to do.
 type Request struct {
-	Members []restore.Placed // the machines; one without a member has only a name and a host
+	Members []hostapi.Placed // the machines; one without a member has only a name and a host
 	// AreControlPlane means that the configuration names the machines as those of the API servers.
 	AreControlPlane bool
 
@@ -65,7 +65,7 @@ type Change struct {
 	Path   string `json:"path"`
 	Copy   string `json:"copy,omitempty"` // where the replaced file is kept
 
-	host restore.Placed
+	host hostapi.Placed
 	data []byte
 }
 
@@ -107,13 +107,13 @@ func (r Request) Plan(ctx context.Context) (*Plan, error) {
 
 // A machine is one that gets files.
 type machine struct {
-	restore.Placed
+	hostapi.Placed
 	controlPlane *kube.ControlPlaneHost // nil without an API server
 }
 
 func (r Request) inspectMachines(ctx context.Context) (machines []machine, _ error) {
 	for _, m := range r.Members {
-		s, err := m.On.Inspect(ctx, restore.InspectRequest{Member: m.Member, ControlPlane: true})
+		s, err := m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, ControlPlane: true})
 		if err != nil {
 			return nil, fmt.Errorf("%w; %s leaves it out", err, message.QuoteCommand("--without", m.Name))
 		}
@@ -189,7 +189,7 @@ func (p *Plan) addMachine(ctx context.Context, r Request, m machine, chosen kube
 }
 
 // addKubeadm adds kubeadm's configuration for a machine without a control plane.
-func (p *Plan) addKubeadm(ctx context.Context, m restore.Placed, r Request) error {
+func (p *Plan) addKubeadm(ctx context.Context, m hostapi.Placed, r Request) error {
 	c, err := r.Kubeadm()
 	if c == nil {
 		return err
@@ -202,7 +202,7 @@ func (p *Plan) addKubeadm(ctx context.Context, m restore.Placed, r Request) erro
 	return p.add(ctx, m, kube.KubeadmConfigPath, text)
 }
 
-func (p *Plan) add(ctx context.Context, m restore.Placed, path string, data []byte) error {
+func (p *Plan) add(ctx context.Context, m hostapi.Placed, path string, data []byte) error {
 	f, err := inspect(ctx, m, path)
 	c := Change{Member: m.Name, Path: path, host: m, data: data}
 	switch {
@@ -256,7 +256,7 @@ func (p *Plan) Text() string {
 // Apply writes the files, and counts them in Written.
 func (p *Plan) Apply(ctx context.Context) error {
 	for _, c := range p.Files {
-		req := restore.ApplyRequest{Member: c.host.Member, Run: p.run, File: &kube.File{Path: c.Path, Data: c.data}}
+		req := hostapi.ApplyRequest{Member: c.host.Member, Run: p.run, File: &kube.File{Path: c.Path, Data: c.data}}
 		if err := c.host.On.Apply(ctx, req); err != nil {
 			return fmt.Errorf("write %s on %s: %w; the same command writes what is missing", c.Path, c.Member, err)
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/kube"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 const (
@@ -21,11 +21,11 @@ const (
 
 // An installedHost has files, and an API server if they include the CA of Kubernetes.
 type installedHost struct {
-	restore.Host
+	hostapi.Host
 	files kube.FileSet
 }
 
-func (h installedHost) Inspect(_ context.Context, r restore.InspectRequest) (s restore.State, _ error) {
+func (h installedHost) Inspect(_ context.Context, r hostapi.InspectRequest) (s hostapi.State, _ error) {
 	s.File = &kube.File{Data: h.files[r.File], Missing: h.files[r.File] == nil}
 	if ca := h.files[kubernetesCA]; ca != nil {
 		s.ControlPlane = &kube.ControlPlaneHost{CA: kube.FileSet{kubernetesCA: ca}, Shared: []string{kubernetesCA,
@@ -64,7 +64,7 @@ func TestFilesAfterANewInstallation(t *testing.T) {
 			Command: "WRITE FILES", Restore: "RESTORE"}
 		for i, has := range hosts {
 			name := fmt.Sprint("h", i+1)
-			r.Members = append(r.Members, restore.Placed{Name: name, Host: name,
+			r.Members = append(r.Members, hostapi.Placed{Name: name, Host: name,
 				On: installedHost{files: has}})
 		}
 		return r
@@ -123,7 +123,7 @@ func TestOtherCAWithoutManifest(t *testing.T) {
 		"the manifest names a link": {kube.FileSet{path: fresh, kubernetesCA: fresh}, true},
 	} {
 		r := Request{Paths: []string{path}, Stored: kube.FileSet{path: old},
-			Members: []restore.Placed{{On: installedHost{files: c.has}}}}
+			Members: []hostapi.Placed{{On: installedHost{files: c.has}}}}
 		_, err := r.Plan(t.Context())
 		if (err != nil) != c.isRefused {
 			t.Errorf("%s: %v", name, err)

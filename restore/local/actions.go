@@ -9,7 +9,7 @@ import (
 
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -34,7 +34,7 @@ func (p *memberDirs) inhibit(ctx context.Context) error {
 			return fmt.Errorf("%s: inhibit: %w", p.member.Name, err)
 		}
 	}
-	return p.service().apply(ctx, restore.ActInhibit)
+	return p.service().apply(ctx, hostapi.ActInhibit)
 }
 
 // readInhibition returns the run that forbids starts, or "".
@@ -68,11 +68,11 @@ func (p *memberDirs) allow(ctx context.Context) error {
 	}
 	if owner != "" && owner != p.run {
 		if j, err := p.journal(owner); err == nil && j != nil && j.Ended.IsZero() {
-			return p.hostError(restore.HostInhibited, "finish or roll back that run",
+			return p.hostError(hostapi.HostInhibited, "finish or roll back that run",
 				"allow starts: run %s forbids them", owner)
 		}
 	}
-	if err := p.service().apply(ctx, restore.ActAllow); err != nil {
+	if err := p.service().apply(ctx, hostapi.ActAllow); err != nil {
 		return err
 	}
 	if err := os.Remove(p.markerPath()); err != nil && !isMissing(err) {
@@ -90,7 +90,7 @@ func (p *memberDirs) stop(ctx context.Context) error {
 		return nil
 	}
 	// Even if nothing runs: a service manager may be about to start it again.
-	if err := p.service().apply(ctx, restore.ActStop); err != nil {
+	if err := p.service().apply(ctx, hostapi.ActStop); err != nil {
 		return err
 	}
 	begun := time.Now()
@@ -105,12 +105,12 @@ func (p *memberDirs) stop(ctx context.Context) error {
 		case u.stopped():
 			return p.noteStopped()
 		case took > stopGrace:
-			return p.hostError(restore.HostRunning,
+			return p.hostError(hostapi.HostRunning,
 				"end that process, and any program that starts it again; then run the same command again",
 				"still in use %s after the stop: %s", stopGrace, u)
 		case took > again: // another program started it meanwhile
 			again += stopAgain
-			if err := p.service().apply(ctx, restore.ActStop); err != nil {
+			if err := p.service().apply(ctx, hostapi.ActStop); err != nil {
 				return err
 			}
 		}
@@ -132,14 +132,14 @@ func (h *Host) exchange(ctx context.Context, p *memberDirs) error {
 		return fmt.Errorf("%s: exchange: %w", p.member.Name, err)
 	}
 	switch where {
-	case restore.PlaceNew:
+	case hostapi.PlaceNew:
 		return nil
-	case restore.PlaceUnknown:
+	case hostapi.PlaceUnknown:
 		return p.changedError(detail)
 	}
 	if by, err := p.readInhibition(); err != nil || by != p.run {
 		if err == nil {
-			err = p.hostError(restore.HostChanged, "run the same command again",
+			err = p.hostError(hostapi.HostChanged, "run the same command again",
 				"exchange: starts are not forbidden here")
 		}
 		return err
@@ -147,7 +147,7 @@ func (h *Host) exchange(ctx context.Context, p *memberDirs) error {
 	if s, err := p.service().status(ctx); err != nil {
 		return err
 	} else if s.open != "" {
-		return p.hostError(restore.HostChanged, "run the same command again",
+		return p.hostError(hostapi.HostChanged, "run the same command again",
 			"exchange: somebody allowed starts here again: %s", s.open)
 	}
 	return p.swapUnits(ctx, j, finishExchange, undoExchange, func() error {
@@ -159,7 +159,7 @@ func (h *Host) exchange(ctx context.Context, p *memberDirs) error {
 			return fmt.Errorf("%s: inspect the staged data: %w", p.member.Name, err)
 		}
 		if !ok {
-			return p.hostError(restore.HostNotStaged, "run the same command again: it stages anew", "%s", why)
+			return p.hostError(hostapi.HostNotStaged, "run the same command again: it stages anew", "%s", why)
 		}
 		for i := range j.Here.Units { // until now another program could have replaced the old one
 			if j.Here.Units[i].Old, err = identify(j.Here.Units[i].Live); err != nil {
@@ -181,7 +181,7 @@ func (h *Host) revert(ctx context.Context, p *memberDirs) error {
 	if err != nil {
 		return fmt.Errorf("%s: revert: %w", p.member.Name, err)
 	}
-	if where == restore.PlaceUnknown {
+	if where == hostapi.PlaceUnknown {
 		for _, u := range j.Here.Units {
 			if s, err := findUnit(u); err != nil {
 				return fmt.Errorf("%s: revert: %w", p.member.Name, err)
@@ -201,7 +201,7 @@ func (h *Host) revert(ctx context.Context, p *memberDirs) error {
 
 // restoreOld is undoExchange for a unit whose dirs may have been lost since, with a disk: it puts back what still
 // exists.
-func restoreOld(u restore.Unit, swap func(a, b string) (bool, error)) error {
+func restoreOld(u hostapi.Unit, swap func(a, b string) (bool, error)) error {
 	s, err := findUnit(u)
 	if err != nil {
 		return err
@@ -228,20 +228,20 @@ func isVacant(path string) bool {
 }
 
 func (p *memberDirs) changedError(detail string) error {
-	return p.hostError(restore.HostChanged, "look at what it is, move it away or back, and run the same command again",
+	return p.hostError(hostapi.HostChanged, "look at what it is, move it away or back, and run the same command again",
 		"%s", detail)
 }
 
-type mover func(u restore.Unit, swap func(a, b string) (bool, error)) error
+type mover func(u hostapi.Unit, swap func(a, b string) (bool, error)) error
 
 // swapUnits moves every unit while no etcd uses it. If a writer has opened the database meanwhile, it moves them back.
-func (p *memberDirs) swapUnits(ctx context.Context, j *restore.Journal, move, back mover, begin func() error) error {
+func (p *memberDirs) swapUnits(ctx context.Context, j *hostapi.Journal, move, back mover, begin func() error) error {
 	u, err := p.findUse(ctx)
 	if err != nil {
 		return err
 	}
 	if !u.stopped() {
-		return p.hostError(restore.HostRunning, "", "%s", u)
+		return p.hostError(hostapi.HostRunning, "", "%s", u)
 	}
 	unlock, free, err := lockDB(p.dbPath(p.unitDir()))
 	if err != nil {
@@ -249,7 +249,7 @@ func (p *memberDirs) swapUnits(ctx context.Context, j *restore.Journal, move, ba
 	}
 	defer unlock()
 	if !free {
-		return p.hostError(restore.HostRunning, "", "a process uses %s", p.dbPath(p.unitDir()))
+		return p.hostError(hostapi.HostRunning, "", "a process uses %s", p.dbPath(p.unitDir()))
 	}
 	if err := begin(); err != nil {
 		return err
@@ -261,7 +261,7 @@ func (p *memberDirs) swapUnits(ctx context.Context, j *restore.Journal, move, ba
 	}
 	// An etcd that opened the database meanwhile waits for its lock, with the other paths still to open:
 	// going on it would run on a mixture. One that opened the dirs which are in place now does no harm here.
-	var intruders []restore.Process
+	var intruders []hostapi.Process
 	for _, unit := range j.Here.Units {
 		for _, away := range []string{unit.Staged, unit.Before} {
 			found, err := machine.FindDatabaseWriters(away)
@@ -279,7 +279,7 @@ func (p *memberDirs) swapUnits(ctx context.Context, j *restore.Journal, move, ba
 			return fmt.Errorf("%s: process %d came in between; put back: %w", p.member.Name, intruders[0].PID, err)
 		}
 	}
-	return p.hostError(restore.HostRunning, "", "%s", placeUse{processes: intruders})
+	return p.hostError(hostapi.HostRunning, "", "%s", placeUse{processes: intruders})
 }
 
 // start starts the member. It records first that it will.
@@ -289,7 +289,7 @@ func (h *Host) start(ctx context.Context, p *memberDirs) error {
 		return err
 	}
 	if by != "" {
-		return p.hostError(restore.HostInhibited, "finish or roll back that run", "start: run %s forbids it (%s)", by,
+		return p.hostError(hostapi.HostInhibited, "finish or roll back that run", "start: run %s forbids it (%s)", by,
 			p.markerPath())
 	}
 	if err := h.prepareStart(ctx, p); err != nil {
@@ -305,7 +305,7 @@ func (h *Host) start(ctx context.Context, p *memberDirs) error {
 	}
 	if u.active && !u.waits || len(u.processes) > 0 {
 		if p.member.ServiceProperties().MovesManifest { // whatever started etcd, its manifest must not stay away
-			return p.service().apply(ctx, restore.ActStart)
+			return p.service().apply(ctx, hostapi.ActStart)
 		}
 		return nil
 	}
@@ -314,7 +314,7 @@ func (h *Host) start(ctx context.Context, p *memberDirs) error {
 		if port.PID != 0 {
 			what = fmt.Sprintf("process %d (%s)", port.PID, port.Owner)
 		}
-		return p.hostError(restore.HostRunning, "end that process, or give it another port",
+		return p.hostError(hostapi.HostRunning, "end that process, or give it another port",
 			"start: the port of %s is taken by %s", port.URL, what)
 	}
 	return p.runStart(ctx)
@@ -331,11 +331,11 @@ func (h *Host) prepareStart(ctx context.Context, p *memberDirs) error {
 		return fmt.Errorf("%s: start: %w", p.member.Name, err)
 	}
 	switch where {
-	case restore.PlaceUnknown, restore.PlaceHalf:
+	case hostapi.PlaceUnknown, hostapi.PlaceHalf:
 		return p.changedError(detail)
-	case restore.PlaceNew:
+	case hostapi.PlaceNew:
 		if j.Here.Staged != nil && j.Here.Staged.DB != "" && !p.hasMember() {
-			return p.hostError(restore.HostChanged, "",
+			return p.hostError(hostapi.HostChanged, "",
 				"start: %s no longer contains the database that was put there; etcd would begin an empty one", p.data)
 		}
 		if j.Here.StartBegun.IsZero() {
@@ -347,9 +347,9 @@ func (h *Host) prepareStart(ctx context.Context, p *memberDirs) error {
 		if err := p.linkOtherFiles(j); err != nil {
 			return fmt.Errorf("%s: start: keep the files next to the member: %w", p.member.Name, err)
 		}
-	case restore.PlaceOld:
+	case hostapi.PlaceOld:
 		if _, err := os.Stat(p.dbPath(p.unitDir())); isMissing(err) {
-			return p.hostError(restore.HostChanged, "", "start: %s holds no member; etcd would begin an "+
+			return p.hostError(hostapi.HostChanged, "", "start: %s holds no member; etcd would begin an "+
 				"empty one", p.data)
 		}
 		if j.Here.Stopping { // the run was killed while etcd shut down: the process may end at any moment
@@ -360,7 +360,7 @@ func (h *Host) prepareStart(ctx context.Context, p *memberDirs) error {
 }
 
 // prune removes the old dirs that an ended run has kept.
-func (p *memberDirs) prune(req restore.ApplyRequest) error {
+func (p *memberDirs) prune(req hostapi.ApplyRequest) error {
 	if l, err := p.readLock(); err != nil {
 		return err
 	} else if l != nil {
@@ -377,10 +377,10 @@ func (p *memberDirs) prune(req restore.ApplyRequest) error {
 		if used, err := machine.FindOpeners(u.Before); err != nil {
 			return err
 		} else if len(used) > 0 {
-			return p.hostError(restore.HostRunning, "", "prune: %s", placeUse{processes: used})
+			return p.hostError(hostapi.HostRunning, "", "prune: %s", placeUse{processes: used})
 		}
 		if p.hasPresentData(u.Before) {
-			return p.hostError(restore.HostChanged, "", "prune: %s is mounted or linked as the present data of the "+
+			return p.hostError(hostapi.HostChanged, "", "prune: %s is mounted or linked as the present data of the "+
 				"member, and stays", u.Before)
 		}
 	}

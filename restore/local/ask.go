@@ -17,7 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -26,9 +26,9 @@ const askTimeout = 4 * time.Second
 
 // askQuorum asks the member's running etcd whether it has a quorum, at its listen addresses and with its own
 // certificates, which only this host has. It returns nil if no etcd runs, unless a kubelet or Docker reports that.
-func (p *memberDirs) askQuorum(ctx context.Context, use placeUse) *restore.HostAnswer {
+func (p *memberDirs) askQuorum(ctx context.Context, use placeUse) *hostapi.HostAnswer {
 	if use.ended != "" {
-		return &restore.HostAnswer{Quorum: decide.QuorumNo, Electing: true, Detail: use.ended}
+		return &hostapi.HostAnswer{Quorum: decide.QuorumNo, Electing: true, Detail: use.ended}
 	}
 	if len(use.processes) == 0 {
 		return nil
@@ -36,7 +36,7 @@ func (p *memberDirs) askQuorum(ctx context.Context, use placeUse) *restore.HostA
 
 	flags, user, err := p.findListeners(ctx, use.processes)
 	if err != nil {
-		return &restore.HostAnswer{Quorum: decide.QuorumUnknown, Detail: err.Error()}
+		return &hostapi.HostAnswer{Quorum: decide.QuorumUnknown, Detail: err.Error()}
 	}
 	urls := localURLs(flags.ListenClient)
 	if len(urls) == 0 {
@@ -48,7 +48,7 @@ func (p *memberDirs) askQuorum(ctx context.Context, use placeUse) *restore.HostA
 	}
 	if last != nil && last.Electing && p.answersPeers(ctx, flags) {
 		// etcd serves peers as soon as it has read its data, and clients only once it has found a quorum.
-		return &restore.HostAnswer{Quorum: decide.QuorumNo, Electing: true,
+		return &hostapi.HostAnswer{Quorum: decide.QuorumNo, Electing: true,
 			Detail: "it has had no quorum since it was " +
 				"started: it answers peers, and no clients"}
 	}
@@ -58,25 +58,25 @@ func (p *memberDirs) askQuorum(ctx context.Context, use placeUse) *restore.HostA
 		}
 	}
 	if last == nil {
-		return &restore.HostAnswer{Quorum: decide.QuorumUnknown, Detail: "the address that it listens on is unknown"}
+		return &hostapi.HostAnswer{Quorum: decide.QuorumUnknown, Detail: "the address that it listens on is unknown"}
 	}
 	return last
 }
 
 // askAtEach asks at all URLs of one etcd together, so that a silent etcd is waited for once. It returns the answer
 // of the first URL that is conclusive, or else that of the last, or nil without URLs.
-func askAtEach(ctx context.Context, urls []string, user machine.Account, pairs []restore.KeyPair) *restore.HostAnswer {
+func askAtEach(ctx context.Context, urls []string, user machine.Account, pairs []hostapi.KeyPair) *hostapi.HostAnswer {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	answers := make([]chan *restore.HostAnswer, len(urls))
+	answers := make([]chan *hostapi.HostAnswer, len(urls))
 	for i, u := range urls {
-		answers[i] = make(chan *restore.HostAnswer, 1)
+		answers[i] = make(chan *hostapi.HostAnswer, 1)
 		configs := clientConfigs(u, user, pairs)
 		asking.Go(func() { answers[i] <- askAt(ctx, u, configs) })
 	}
-	var last *restore.HostAnswer
+	var last *hostapi.HostAnswer
 	for _, answer := range answers {
 		if last = <-answer; last.Quorum != decide.QuorumUnknown {
 			break
@@ -86,7 +86,7 @@ func askAtEach(ctx context.Context, urls []string, user machine.Account, pairs [
 }
 
 // askAt asks in each way until one is conclusive, or until it finds that nothing answers there yet.
-func askAt(ctx context.Context, u string, configs []*tls.Config) (answer *restore.HostAnswer) {
+func askAt(ctx context.Context, u string, configs []*tls.Config) (answer *hostapi.HostAnswer) {
 	for _, config := range configs {
 		if answer = askEtcd(ctx, u, config); answer.Quorum != decide.QuorumUnknown || answer.Electing {
 			break
@@ -97,12 +97,12 @@ func askAt(ctx context.Context, u string, configs []*tls.Config) (answer *restor
 
 // findListeners is [isolatedService.listeners] for every kind of service. Unknown settings are empty.
 func (p *memberDirs) findListeners(ctx context.Context,
-	running []restore.Process) (*restore.Flags, machine.Account, error) {
+	running []hostapi.Process) (*hostapi.Flags, machine.Account, error) {
 	if s, ok := p.service().(isolatedService); ok {
 		return s.listeners(ctx, running)
 	}
 	flags, user := p.readProcessFlags(ctx, running)
-	return cmp.Or(flags, &restore.Flags{}), user, nil
+	return cmp.Or(flags, &hostapi.Flags{}), user, nil
 }
 
 // localURLs returns the URLs as this machine reaches them.
@@ -131,7 +131,7 @@ func insecureTLS() *tls.Config {
 }
 
 // clientConfigs returns the ways to connect to a URL: with each certificate of etcd, and without one.
-func clientConfigs(u string, user machine.Account, pairs []restore.KeyPair) (configs []*tls.Config) {
+func clientConfigs(u string, user machine.Account, pairs []hostapi.KeyPair) (configs []*tls.Config) {
 	if !strings.HasPrefix(u, "https:") {
 		return []*tls.Config{nil}
 	}
@@ -146,7 +146,7 @@ func clientConfigs(u string, user machine.Account, pairs []restore.KeyPair) (con
 }
 
 // loadKeyPair reads a certificate and its key with the rights of an account.
-func loadKeyPair(user machine.Account, pair restore.KeyPair) (tls.Certificate, error) {
+func loadKeyPair(user machine.Account, pair hostapi.KeyPair) (tls.Certificate, error) {
 	cert, certErr := user.ReadFile(pair.Cert)
 	key, keyErr := user.ReadFile(pair.Key)
 	if err := errors.Join(certErr, keyErr); err != nil {
@@ -156,9 +156,9 @@ func loadKeyPair(user machine.Account, pair restore.KeyPair) (tls.Certificate, e
 }
 
 // askEtcd makes a read that needs a quorum. An etcd that rejects it for want of a password has a quorum, too.
-func askEtcd(ctx context.Context, u string, config *tls.Config) *restore.HostAnswer {
-	unknown := func(err error) *restore.HostAnswer {
-		return &restore.HostAnswer{Quorum: decide.QuorumUnknown, Detail: err.Error(),
+func askEtcd(ctx context.Context, u string, config *tls.Config) *hostapi.HostAnswer {
+	unknown := func(err error) *hostapi.HostAnswer {
+		return &hostapi.HostAnswer{Quorum: decide.QuorumUnknown, Detail: err.Error(),
 			Electing: errors.Is(err, etcd.ErrSilent) || etcd.AnswerOf(err) == etcd.AnswerNothingListens}
 	}
 	c, err := etcd.Dial(etcd.Options{Endpoints: []string{u}, TLS: config, DialTimeout: askTimeout})
@@ -170,7 +170,7 @@ func askEtcd(ctx context.Context, u string, config *tls.Config) *restore.HostAns
 	if err != nil {
 		return unknown(err)
 	}
-	leaderless := &restore.HostAnswer{Quorum: decide.QuorumNo, Electing: true, Detail: "it runs without a leader"}
+	leaderless := &hostapi.HostAnswer{Quorum: decide.QuorumNo, Electing: true, Detail: "it runs without a leader"}
 	switch status := statuses[0]; {
 	case status.Err == nil && status.Leader == 0:
 		return leaderless
@@ -180,7 +180,7 @@ func askEtcd(ctx context.Context, u string, config *tls.Config) *restore.HostAns
 	read := c.Health(ctx)[0].Err
 	switch etcd.AnswerOf(read) {
 	case etcd.AnswerQuorum:
-		return &restore.HostAnswer{Quorum: decide.QuorumYes, Detail: "it serves with a quorum"}
+		return &hostapi.HostAnswer{Quorum: decide.QuorumYes, Detail: "it serves with a quorum"}
 	case etcd.AnswerNoLeader:
 		return leaderless
 	}
@@ -188,7 +188,7 @@ func askEtcd(ctx context.Context, u string, config *tls.Config) *restore.HostAns
 }
 
 // localPeerURLs returns the URLs at which this machine reaches the member's peer port.
-func (p *memberDirs) localPeerURLs(flags *restore.Flags) []string {
+func (p *memberDirs) localPeerURLs(flags *hostapi.Flags) []string {
 	if urls := localURLs(flags.ListenPeer); len(urls) > 0 {
 		return urls
 	}
@@ -196,7 +196,7 @@ func (p *memberDirs) localPeerURLs(flags *restore.Flags) []string {
 }
 
 // answersPeers reports whether etcd answers at a peer URL, with any answer.
-func (p *memberDirs) answersPeers(ctx context.Context, flags *restore.Flags) bool {
+func (p *memberDirs) answersPeers(ctx context.Context, flags *hostapi.Flags) bool {
 	for _, u := range p.localPeerURLs(flags) {
 		response, err := get(ctx, u+"/version", insecureTLS())
 		if err == nil {
@@ -213,7 +213,7 @@ func (p *memberDirs) answersPeers(ctx context.Context, flags *restore.Flags) boo
 
 // askHealth asks for /health, which etcd serves without a client certificate at its metrics URLs. It returns nil if the
 // answer is not conclusive.
-func askHealth(ctx context.Context, u string) *restore.HostAnswer {
+func askHealth(ctx context.Context, u string) *hostapi.HostAnswer {
 	response, err := get(ctx, u+"/health", insecureTLS())
 	if err != nil {
 		return nil
@@ -228,10 +228,10 @@ func askHealth(ctx context.Context, u string) *restore.HostAnswer {
 	}
 	switch {
 	case health.Health == "true":
-		return &restore.HostAnswer{Quorum: decide.QuorumYes, Detail: "it serves with a quorum, as " + u +
+		return &hostapi.HostAnswer{Quorum: decide.QuorumYes, Detail: "it serves with a quorum, as " + u +
 			"/health reports"}
 	case strings.Contains(health.Reason, "NO LEADER"):
-		return &restore.HostAnswer{Quorum: decide.QuorumNo, Electing: true,
+		return &hostapi.HostAnswer{Quorum: decide.QuorumNo, Electing: true,
 			Detail: "it runs without a leader, as " + u +
 				"/health reports"}
 	}
@@ -251,7 +251,7 @@ func get(ctx context.Context, u string, config *tls.Config) (*http.Response, err
 
 // readMembers returns the members in a member's database, or nil if it cannot be read. It takes no lock, because
 // another command may be reading the file. If a running etcd writes to it meanwhile, it is read again.
-func readMembers(db string) (voters, learners []restore.ListedMember) {
+func readMembers(db string) (voters, learners []hostapi.ListedMember) {
 	members, err := dbfile.ReadMembers(db)
 	for range 3 {
 		if err == nil || isMissing(err) {
@@ -263,7 +263,7 @@ func readMembers(db string) (voters, learners []restore.ListedMember) {
 		return nil, nil
 	}
 	for _, m := range members {
-		listed := restore.ListedMember{ID: etcd.HexID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs}
+		listed := hostapi.ListedMember{ID: etcd.HexID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs}
 		if m.Learner {
 			learners = append(learners, listed)
 		} else {

@@ -12,7 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/etcdtest"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A member is asked on its own host, with nothing but what its process shows: whether it has a quorum, has none, or
@@ -21,14 +21,14 @@ func TestAsk(t *testing.T) {
 	c := etcdtest.StartCluster(t, etcdtest.Options{TLS: true, PeerTLS: true})
 	last := c.Members[2]
 	commands := last.Commands(t)
-	member := restore.Member{Name: last.Name, Host: "local", PeerURL: last.PeerURL,
+	member := hostapi.Member{Name: last.Name, Host: "local", PeerURL: last.PeerURL,
 		ClientURL: "https://nowhere.invalid:1",
 		DataDir:   last.DataDir,
-		Service:   restore.Service{Start: commands.Start, Stop: commands.Stop, Status: commands.Status}}
+		Service:   hostapi.Service{Start: commands.Start, Stop: commands.Stop, Status: commands.Status}}
 	until := func(when string, quorum decide.Quorum, detail string) {
 		t.Helper()
 		for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-			s, err := New(Options{}).Inspect(t.Context(), restore.InspectRequest{Member: member, Ask: true})
+			s, err := New(Options{}).Inspect(t.Context(), hostapi.InspectRequest{Member: member, Ask: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -51,7 +51,7 @@ func TestAsk(t *testing.T) {
 	last.Start(t)
 	until("alone since its start", decide.QuorumNo, "answers peers, and no clients")
 	last.Kill(t)
-	s, err := New(Options{}).Inspect(t.Context(), restore.InspectRequest{Member: member, Ask: true, Deep: true})
+	s, err := New(Options{}).Inspect(t.Context(), hostapi.InspectRequest{Member: member, Ask: true, Deep: true})
 	if err != nil || s.Answer != nil || len(s.Listed) != 3 || s.Listed[0].ClientURLs == nil {
 		t.Errorf("stopped: answer %+v, listed %+v, %v", s.Answer, s.Listed, err)
 	}
@@ -68,10 +68,10 @@ func TestAskWithoutRaftLog(t *testing.T) {
 	m.WaitHealthy(t)
 
 	commands := m.Commands(t)
-	member := restore.Member{Name: m.Name, Host: "local", PeerURL: m.PeerURL, ClientURL: m.ClientURL, DataDir: m.DataDir,
-		Service: restore.Service{Start: commands.Start, Stop: commands.Stop, Status: commands.Status}}
-	ask := func() restore.HostAnswer {
-		s, err := New(Options{}).Inspect(t.Context(), restore.InspectRequest{Member: member, Ask: true})
+	member := hostapi.Member{Name: m.Name, Host: "local", PeerURL: m.PeerURL, ClientURL: m.ClientURL, DataDir: m.DataDir,
+		Service: hostapi.Service{Start: commands.Start, Stop: commands.Stop, Status: commands.Status}}
+	ask := func() hostapi.HostAnswer {
+		s, err := New(Options{}).Inspect(t.Context(), hostapi.InspectRequest{Member: member, Ask: true})
 		if err != nil || s.Answer == nil {
 			t.Fatalf("%+v, %v", s, err)
 		}

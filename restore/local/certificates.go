@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
 // checkTLSFiles finds the TLS files with which etcd would not start, or would not be trusted.
-func checkTLSFiles(as machine.Account, f *restore.Flags, now time.Time) (found []restore.Problem) {
+func checkTLSFiles(as machine.Account, f *hostapi.Flags, now time.Time) (found []hostapi.Problem) {
 	var presented []*x509.Certificate
 	for _, pair := range f.KeyPairs {
 		if chain, _ := as.ReadCertificates(pair.Cert); len(chain) > 0 { // the error is reported below
@@ -31,8 +31,8 @@ func checkTLSFiles(as machine.Account, f *restore.Flags, now time.Time) (found [
 	return found
 }
 
-func tlsProblem(file, format string, args ...any) restore.Problem {
-	p := problem(restore.TLSFilesCheck, format, args...)
+func tlsProblem(file, format string, args ...any) hostapi.Problem {
+	p := problem(hostapi.TLSFilesCheck, format, args...)
 	p.TLSFile = file
 	return p
 }

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -67,7 +67,7 @@ func TestExpiredCertificates(t *testing.T) {
 		"etcd's own certificate": {[]*issued{issue(t, "server", -1, current), current}, []*issued{current}, "CN=server"},
 	} {
 		cert := writeCertificates(t, c.chain...)
-		found := checkTLSFiles(machine.Account{}, &restore.Flags{KeyPairs: []restore.KeyPair{{Cert: cert}},
+		found := checkTLSFiles(machine.Account{}, &hostapi.Flags{KeyPairs: []hostapi.KeyPair{{Cert: cert}},
 			TLSFiles: []string{cert, writeCertificates(t, c.bundle...)}}, time.Now())
 		if c.expired == "" && len(found) > 0 ||
 			c.expired != "" && (len(found) != 1 || !strings.Contains(found[0].Detail, c.expired+" expired")) {

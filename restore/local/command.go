@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/process"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // runShell runs one of the service's commands and returns its exit code and the end of its output. A command that does
@@ -38,7 +38,7 @@ func (c commands) runShell(ctx context.Context, verb, text string) (code int, ou
 		case verb == "start":
 			advice = "it must return and leave etcd running in the background"
 		}
-		return 0, "", c.hostError(restore.HostCommand, advice, "the %s command: %v%s", verb, cut, tail(log))
+		return 0, "", c.hostError(hostapi.HostCommand, advice, "the %s command: %v%s", verb, cut, tail(log))
 	}
 	var exit *exec.ExitError
 	switch {
@@ -47,7 +47,7 @@ func (c commands) runShell(ctx context.Context, verb, text string) (code int, ou
 	case errors.As(err, &exit) && exit.Exited() && exit.ExitCode() != 126 && exit.ExitCode() != 127:
 		return exit.ExitCode(), tail(log), nil
 	default: // killed, not found or not executable
-		return 0, "", c.hostError(restore.HostCommand, "see whether it works by hand", "the %s command: %v%s", verb,
+		return 0, "", c.hostError(hostapi.HostCommand, "see whether it works by hand", "the %s command: %v%s", verb,
 			err, tail(log))
 	}
 }
@@ -65,7 +65,7 @@ func (c commands) mustRunShell(ctx context.Context, verb, text string) error {
 }
 
 func (c commands) exitError(verb string, code int, output string) error {
-	return c.hostError(restore.HostCommand, "see whether it works by hand", "the %s command ended with code %d%s",
+	return c.hostError(hostapi.HostCommand, "see whether it works by hand", "the %s command ended with code %d%s",
 		verb, code, output)
 }
 
@@ -74,7 +74,7 @@ func (p *memberDirs) timeout() time.Duration {
 	if t := p.member.Service.Timeout; t > 0 {
 		return t
 	}
-	return restore.DefaultCommandTimeout
+	return hostapi.DefaultCommandTimeout
 }
 
 // logPath returns the file with the last output of a command.

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -22,7 +22,7 @@ type unitPlaces struct {
 	live, staged, before string // their identities, empty if nothing is there
 }
 
-func findUnit(u restore.Unit) (unitPlaces, error) {
+func findUnit(u hostapi.Unit) (unitPlaces, error) {
 	var s unitPlaces
 	var err error
 	for _, at := range []struct {
@@ -37,9 +37,9 @@ func findUnit(u restore.Unit) (unitPlaces, error) {
 }
 
 // judgePlace returns the state of all units together. Before an exchange has begun, the present dirs are the old ones.
-func judgePlace(here restore.Here) (restore.Place, string, error) {
+func judgePlace(here hostapi.Here) (hostapi.Place, string, error) {
 	if here.SwapBegun.IsZero() {
-		return restore.PlaceOld, "", nil
+		return hostapi.PlaceOld, "", nil
 	}
 	var olds, news int
 	for _, u := range here.Units {
@@ -59,21 +59,21 @@ func judgePlace(here restore.Here) (restore.Place, string, error) {
 		case s.live == "" && s.staged == u.New: // someone removed the old one: nothing is left to lose
 			olds++
 		default:
-			return restore.PlaceUnknown, fmt.Sprintf("%s is neither the directory that was there before the run "+
+			return hostapi.PlaceUnknown, fmt.Sprintf("%s is neither the directory that was there before the run "+
 				"nor the one that it staged", u.Live), nil
 		}
 	}
 	switch len(here.Units) {
 	case olds:
-		return restore.PlaceOld, "", nil
+		return hostapi.PlaceOld, "", nil
 	case news:
-		return restore.PlaceNew, "", nil
+		return hostapi.PlaceNew, "", nil
 	}
-	return restore.PlaceHalf, "an exchange was cut off", nil
+	return hostapi.PlaceHalf, "an exchange was cut off", nil
 }
 
 // finishExchange completes a unit's exchange from any intermediate state.
-func finishExchange(u restore.Unit, swap func(a, b string) (bool, error)) error {
+func finishExchange(u hostapi.Unit, swap func(a, b string) (bool, error)) error {
 	for range 5 { // at most: back to its name, set aside, put in place, final name, look
 		s, err := findUnit(u)
 		if err != nil {
@@ -105,7 +105,7 @@ func finishExchange(u restore.Unit, swap func(a, b string) (bool, error)) error 
 }
 
 // undoExchange undoes a unit's exchange from any intermediate state. The staged directory gets its name back.
-func undoExchange(u restore.Unit, swap func(a, b string) (bool, error)) error {
+func undoExchange(u hostapi.Unit, swap func(a, b string) (bool, error)) error {
 	for range 5 {
 		s, err := findUnit(u)
 		if err != nil {
@@ -177,8 +177,8 @@ func lockDB(path string) (unlock func(), free bool, err error) {
 }
 
 // stampFiles returns the stamps of the units' files. Programs cannot set ctime, so it shows every later write.
-func stampFiles(units []string) ([]restore.FileStamp, error) {
-	var found []restore.FileStamp
+func stampFiles(units []string) ([]hostapi.FileStamp, error) {
+	var found []hostapi.FileStamp
 	for i, root := range units {
 		err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 			if err != nil || !d.Type().IsRegular() {
@@ -192,7 +192,7 @@ func stampFiles(units []string) ([]restore.FileStamp, error) {
 			if err != nil {
 				return err
 			}
-			found = append(found, restore.FileStamp{Unit: i, Path: rel, Size: info.Size(),
+			found = append(found, hostapi.FileStamp{Unit: i, Path: rel, Size: info.Size(),
 				Mtime: info.ModTime().UnixNano(),
 				Ctime: ctime(info)})
 			return nil
@@ -212,7 +212,7 @@ func ctime(info fs.FileInfo) int64 {
 }
 
 // compareStaged reports whether the new directories are as they were staged, wherever they are, and what differs.
-func compareStaged(ctx context.Context, here restore.Here) (bool, string, error) {
+func compareStaged(ctx context.Context, here hostapi.Here) (bool, string, error) {
 	if here.Staged == nil {
 		return false, "nothing is staged", nil
 	}
@@ -238,7 +238,7 @@ func compareStaged(ctx context.Context, here restore.Here) (bool, string, error)
 	if err != nil {
 		return false, "", err
 	}
-	now := map[string]restore.FileStamp{}
+	now := map[string]hostapi.FileStamp{}
 	for _, f := range found {
 		now[fmt.Sprint(f.Unit, f.Path)] = f
 	}
@@ -258,7 +258,7 @@ func compareStaged(ctx context.Context, here restore.Here) (bool, string, error)
 	}
 	if boot := machine.BootID(); boot != here.Staged.Boot && here.Staged.DB != "" {
 		// The machine went down since: what was durable is to be seen, not believed.
-		sum, _, err := restore.ChecksumOf(ctx, filepath.Join(roots[0], here.Staged.DB))
+		sum, _, err := hostapi.ChecksumOf(ctx, filepath.Join(roots[0], here.Staged.DB))
 		if err != nil {
 			return false, "", err
 		}

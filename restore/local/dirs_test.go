@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 func twoRenames(a, b string) (bool, error) { return false, nil }
@@ -28,9 +28,9 @@ func TestExchangeFromEveryState(t *testing.T) {
 		for how, exchange := range map[string]func(a, b string) (bool, error){"atomic": swap,
 			"two renames": twoRenames} {
 			t.Run(name+", "+how, func(t *testing.T) {
-				build := func() restore.Unit {
+				build := func() hostapi.Unit {
 					dir := t.TempDir()
-					u := restore.Unit{Live: filepath.Join(dir, "d"), Staged: filepath.Join(dir, "d.staged-r"),
+					u := hostapi.Unit{Live: filepath.Join(dir, "d"), Staged: filepath.Join(dir, "d.staged-r"),
 						Before: filepath.Join(dir, "d.before-r")}
 					for i, path := range []string{u.Live, u.Staged, u.Before} {
 						if state[i] == "" || state[i] == "-" {
@@ -93,7 +93,7 @@ func holds(t *testing.T, path, name string) {
 // A directory that someone else put in the way is neither moved nor replaced.
 func TestExchangeRefusesStrangers(t *testing.T) {
 	dir := t.TempDir()
-	u := restore.Unit{Live: filepath.Join(dir, "d"), Staged: filepath.Join(dir, "d.staged-r"),
+	u := hostapi.Unit{Live: filepath.Join(dir, "d"), Staged: filepath.Join(dir, "d.staged-r"),
 		Before: filepath.Join(dir, "d.before-r")}
 	for _, path := range []string{u.Live, u.Staged} {
 		if err := os.MkdirAll(path, 0o700); err != nil {
@@ -123,8 +123,8 @@ func TestExchangeRefusesStrangers(t *testing.T) {
 	}
 	holds(t, u.Live, "stranger")
 
-	where, _, err := judgePlace(restore.Here{Units: []restore.Unit{u}, SwapBegun: time0.Add(1)})
-	if err != nil || where != restore.PlaceUnknown {
+	where, _, err := judgePlace(hostapi.Here{Units: []hostapi.Unit{u}, SwapBegun: time0.Add(1)})
+	if err != nil || where != hostapi.PlaceUnknown {
 		t.Errorf("the place is %q, %v", where, err)
 	}
 }

@@ -24,7 +24,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/requorum/requorum/internal/etcdtest/need"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -32,8 +32,8 @@ import (
 type rig struct {
 	t      *testing.T
 	h      *Host
-	member restore.Member
-	owner  restore.Owner
+	member hostapi.Member
+	owner  hostapi.Owner
 	run    string
 
 	besides map[string]string // files in the data dir that are not the member's, with their content
@@ -42,10 +42,10 @@ type rig struct {
 func newRig(t *testing.T, dir string) *rig {
 	t.Helper()
 	r := &rig{t: t, h: New(Options{}), owner: Owner("token"), run: "r00000000000"}
-	r.member = restore.Member{Name: "etcd1", Host: "local", PeerURL: "http://127.0.0.1:2",
+	r.member = hostapi.Member{Name: "etcd1", Host: "local", PeerURL: "http://127.0.0.1:2",
 		ClientURL: "http://127.0.0.1:1",
 		DataDir:   filepath.Join(dir, "data"),
-		Service:   restore.Service{Start: "touch " + dir + "/started", Stop: "true", Status: "false"}}
+		Service:   hostapi.Service{Start: "touch " + dir + "/started", Stop: "true", Status: "false"}}
 	return r
 }
 
@@ -70,14 +70,14 @@ func (r *rig) old() {
 	}
 }
 
-func (r *rig) apply(a restore.Action) error {
+func (r *rig) apply(a hostapi.Action) error {
 	r.t.Helper()
-	plan := restore.Plan{Run: r.run, Kind: restore.PlanRestore, Started: time0}
-	return r.h.Apply(r.t.Context(), restore.ApplyRequest{Action: a, Member: r.member, Run: r.run, Owner: r.owner,
+	plan := hostapi.SavedPlan{Run: r.run, Started: time0}
+	return r.h.Apply(r.t.Context(), hostapi.ApplyRequest{Action: a, Member: r.member, Run: r.run, Owner: r.owner,
 		Plan: &plan})
 }
 
-func (r *rig) must(actions ...restore.Action) {
+func (r *rig) must(actions ...hostapi.Action) {
 	r.t.Helper()
 	for _, a := range actions {
 		if err := r.apply(a); err != nil {
@@ -121,19 +121,19 @@ func (r *rig) stage(wrap func(io.Reader) io.Reader) error {
 	return r.h.Stage(r.t.Context(), r.stageRequest(), wrap(bytes.NewReader(newDatabase())))
 }
 
-func (r *rig) stageRequest() restore.StageRequest {
-	sum := restore.NewChecksum()
+func (r *rig) stageRequest() hostapi.StageRequest {
+	sum := hostapi.NewChecksum()
 	_, _ = sum.Write(newDatabase())
-	return restore.StageRequest{Member: r.member, Run: r.run, Owner: r.owner, Token: "token",
+	return hostapi.StageRequest{Member: r.member, Run: r.run, Owner: r.owner, Token: "token",
 		InitialCluster: map[string][]string{"etcd1": {"http://127.0.0.1:2"}}, Size: int64(len(newDatabase())),
 		Checksum: hex.EncodeToString(sum.Sum(nil))}
 }
 
 func plain(r io.Reader) io.Reader { return r }
 
-func (r *rig) state() restore.State {
+func (r *rig) state() hostapi.State {
 	r.t.Helper()
-	s, err := r.h.Inspect(r.t.Context(), restore.InspectRequest{Member: r.member, Run: r.run, Verify: true})
+	s, err := r.h.Inspect(r.t.Context(), hostapi.InspectRequest{Member: r.member, Run: r.run, Verify: true})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -243,7 +243,7 @@ func TestEveryLayout(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := layout(t)
 			old, oldWAL := r.db(), r.wal()
-			expect := func(what string, place restore.Place, db, wal string) {
+			expect := func(what string, place hostapi.Place, db, wal string) {
 				t.Helper()
 				if s := r.state(); s.Place != place || r.db() != db || r.wal() != wal {
 					t.Fatalf("%s: place %s %s, database %q, wal %q", what, s.Place, s.Detail, r.db(), r.wal())
@@ -255,53 +255,53 @@ func TestEveryLayout(t *testing.T) {
 					}
 				}
 			}
-			r.must(restore.ActLock, restore.ActLock)
+			r.must(hostapi.ActLock, hostapi.ActLock)
 			if err := r.stage(plain); err != nil {
 				t.Fatal(err)
 			}
-			expect("staged", restore.PlaceOld, old, oldWAL)
+			expect("staged", hostapi.PlaceOld, old, oldWAL)
 			if s := r.state(); !s.Intact || s.Staged == "" {
 				t.Fatalf("staged %q, intact %v: %s", s.Staged, s.Intact, s.Detail)
 			}
-			if err := r.apply(restore.ActExchange); err == nil {
+			if err := r.apply(hostapi.ActExchange); err == nil {
 				t.Fatal("exchanged although starts are not forbidden")
 			}
-			r.must(restore.ActInhibit, restore.ActInhibit, restore.ActStop, restore.ActExchange, restore.ActExchange)
-			expect("exchanged", restore.PlaceNew, "new database", "new")
+			r.must(hostapi.ActInhibit, hostapi.ActInhibit, hostapi.ActStop, hostapi.ActExchange, hostapi.ActExchange)
+			expect("exchanged", hostapi.PlaceNew, "new database", "new")
 			if s := r.state(); !s.Intact || s.Opened() {
 				t.Errorf("exchanged: intact %v: %s", s.Intact, s.Detail)
 			}
-			if err := r.apply(restore.ActDiscard); err == nil {
+			if err := r.apply(hostapi.ActDiscard); err == nil {
 				t.Error("discarded what is in place")
 			}
-			r.must(restore.ActRevert, restore.ActRevert)
-			expect("reverted", restore.PlaceOld, old, oldWAL)
-			r.must(restore.ActExchange)
-			expect("exchanged again", restore.PlaceNew, "new database", "new")
-			if err := r.apply(restore.ActStart); err == nil {
+			r.must(hostapi.ActRevert, hostapi.ActRevert)
+			expect("reverted", hostapi.PlaceOld, old, oldWAL)
+			r.must(hostapi.ActExchange)
+			expect("exchanged again", hostapi.PlaceNew, "new database", "new")
+			if err := r.apply(hostapi.ActStart); err == nil {
 				t.Error("started although starts are forbidden")
 			}
 			if old != "" {
 				var kept bytes.Buffer
-				if err := r.h.Fetch(t.Context(), restore.FetchRequest{Member: r.member, Before: r.run},
+				if err := r.h.Fetch(t.Context(), hostapi.FetchRequest{Member: r.member, Before: r.run},
 					&kept); err != nil ||
 					kept.String() != old {
 					t.Errorf("the old database is %q, %v", kept.String(), err)
 				}
 			}
-			r.must(restore.ActAllow, restore.ActStart)
+			r.must(hostapi.ActAllow, hostapi.ActStart)
 			if s := r.state(); !s.Opened() {
 				t.Error("started, but not journaled as such")
 			}
-			r.must(restore.ActUnlock, restore.ActUnlock) // it is repeated when the answer was lost
-			if err := r.apply(restore.ActStop); err == nil {
+			r.must(hostapi.ActUnlock, hostapi.ActUnlock) // it is repeated when the answer was lost
+			if err := r.apply(hostapi.ActStop); err == nil {
 				t.Error("stopped by a run that has ended")
 			}
-			r.must(restore.ActPrune)
+			r.must(hostapi.ActPrune)
 			if s := r.state(); s.Before != "" {
 				t.Errorf("%s was not pruned", s.Before)
 			}
-			expect("pruned", restore.PlaceNew, "new database", "new")
+			expect("pruned", hostapi.PlaceNew, "new database", "new")
 		})
 	}
 }
@@ -310,7 +310,7 @@ func TestEveryLayout(t *testing.T) {
 func TestStageIsWholeOrNothing(t *testing.T) {
 	r := newRig(t, t.TempDir())
 	r.old()
-	r.must(restore.ActLock)
+	r.must(hostapi.ActLock)
 	other := bytes.Clone(newDatabase())
 	other[len(other)-1]++ // in a page that nothing refers to
 	for name, wrap := range map[string]func(io.Reader) io.Reader{
@@ -341,9 +341,9 @@ func TestStageIsWholeOrNothing(t *testing.T) {
 	if s := r.state(); s.Intact {
 		t.Error("a changed staged database counts as intact")
 	}
-	r.must(restore.ActInhibit)
-	var h *restore.HostError
-	if err := r.apply(restore.ActExchange); !errors.As(err, &h) || h.Code != restore.HostNotStaged {
+	r.must(hostapi.ActInhibit)
+	var h *hostapi.HostError
+	if err := r.apply(hostapi.ActExchange); !errors.As(err, &h) || h.Code != hostapi.HostNotStaged {
 		t.Errorf("exchanged a changed staged database: %v", err)
 	}
 	if err := r.stage(plain); err != nil || !r.state().Intact {
@@ -357,7 +357,7 @@ func TestStageTakesTheFile(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, t.TempDir())
 			r.old()
-			r.must(restore.ActLock)
+			r.must(hostapi.ActLock)
 			spool, err := os.CreateTemp(dir, "prepared-")
 			if err != nil {
 				t.Skip(err)
@@ -411,11 +411,11 @@ func (r readMark) Read(p []byte) (int, error) { *r.read = true; return r.Reader.
 func TestIntruderInTheExchange(t *testing.T) {
 	r := newRig(t, t.TempDir())
 	r.old()
-	r.must(restore.ActLock)
+	r.must(hostapi.ActLock)
 	if err := r.stage(plain); err != nil {
 		t.Fatal(err)
 	}
-	r.must(restore.ActInhibit)
+	r.must(hostapi.ActInhibit)
 	p, err := newMemberDirs(r.member, r.run)
 	if err != nil {
 		t.Fatal(err)
@@ -447,12 +447,12 @@ func TestIntruderInTheExchange(t *testing.T) {
 		_ = intruder.Process.Kill()
 		_ = intruder.Wait() // it was killed
 	}()
-	var h *restore.HostError
-	if !errors.As(err, &h) || h.Code != restore.HostRunning || !strings.Contains(h.What,
+	var h *hostapi.HostError
+	if !errors.As(err, &h) || h.Code != hostapi.HostRunning || !strings.Contains(h.What,
 		fmt.Sprint(intruder.Process.Pid)) {
 		t.Fatalf("exchange with an intruder: %v", err)
 	}
-	if s := r.state(); s.Place != restore.PlaceOld || r.db() != "old database" {
+	if s := r.state(); s.Place != hostapi.PlaceOld || r.db() != "old database" {
 		t.Errorf("place %s, database %q", s.Place, r.db())
 	}
 }
@@ -464,7 +464,7 @@ func TestLockOfAnEndedRun(t *testing.T) {
 		r := newRig(t, t.TempDir())
 		r.old()
 		r.owner.PID, r.owner.Start = 1<<30, "" // no process has that number
-		r.must(restore.ActLock)
+		r.must(hostapi.ActLock)
 		if ended {
 			p, err := newMemberDirs(r.member, r.run)
 			if err != nil {
@@ -480,14 +480,14 @@ func TestLockOfAnEndedRun(t *testing.T) {
 			}
 		}
 		r.run, r.owner = "r00000000001", Owner("next")
-		err := r.apply(restore.ActLock)
-		var h *restore.HostError
+		err := r.apply(hostapi.ActLock)
+		var h *hostapi.HostError
 		switch {
 		case ended && err != nil:
 			t.Errorf("the next run is kept out by one that ended: %v", err)
 		case ended:
-			r.must(restore.ActUnlock)
-		case !errors.As(err, &h) || h.Code != restore.HostLocked:
+			r.must(hostapi.ActUnlock)
+		case !errors.As(err, &h) || h.Code != hostapi.HostLocked:
 			t.Errorf("the lock of an unfinished run was taken by another: %v", err)
 		}
 	}
@@ -518,9 +518,9 @@ func TestStatusMustAnswer(t *testing.T) {
 		"is killed": "kill -9 $$"} {
 		r := newRig(t, t.TempDir())
 		r.member.Service.Status, r.member.Service.Timeout = command, 200*time.Millisecond
-		_, err := r.h.Inspect(t.Context(), restore.InspectRequest{Member: r.member})
-		var h *restore.HostError
-		if !errors.As(err, &h) || h.Code != restore.HostCommand {
+		_, err := r.h.Inspect(t.Context(), hostapi.InspectRequest{Member: r.member})
+		var h *hostapi.HostError
+		if !errors.As(err, &h) || h.Code != hostapi.HostCommand {
 			t.Errorf("a status command that %s: %v", name, err)
 		}
 	}
@@ -534,7 +534,7 @@ func TestMarkerComesFirst(t *testing.T) {
 	marker, held := r.member.DataDir+".requorum/inhibited", filepath.Join(dir, "held")
 	r.member.Service.Inhibit = "test -s " + marker + " && touch " + held
 	r.member.Service.Allow = "test -s " + marker + " && rm -f " + held
-	r.must(restore.ActLock, restore.ActInhibit, restore.ActAllow)
+	r.must(hostapi.ActLock, hostapi.ActInhibit, hostapi.ActAllow)
 	for _, file := range []string{marker, held} {
 		if _, err := os.Stat(file); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("%s is left after starts were allowed: %v", file, err)
@@ -560,20 +560,20 @@ func TestRevertAfterLoss(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, t.TempDir())
 			r.old()
-			r.must(restore.ActLock)
+			r.must(hostapi.ActLock)
 			if err := r.stage(plain); err != nil {
 				t.Fatal(err)
 			}
-			r.must(restore.ActInhibit, restore.ActStop, restore.ActExchange)
+			r.must(hostapi.ActInhibit, hostapi.ActStop, hostapi.ActExchange)
 			if err := c.lose(r.member.DataDir, r.member.DataDir+".before-"+r.run); err != nil {
 				t.Fatal(err)
 			}
-			r.must(restore.ActAllow)
-			if err := r.apply(restore.ActStart); err == nil {
+			r.must(hostapi.ActAllow)
+			if err := r.apply(hostapi.ActStart); err == nil {
 				t.Error("a member is started on a data dir that holds nothing")
 			}
-			r.must(restore.ActRevert, restore.ActDiscard, restore.ActRevert)
-			if s := r.state(); s.Place != restore.PlaceOld || r.db() != c.db {
+			r.must(hostapi.ActRevert, hostapi.ActDiscard, hostapi.ActRevert)
+			if s := r.state(); s.Place != hostapi.PlaceOld || r.db() != c.db {
 				t.Errorf("place %s %s, database %q", s.Place, s.Detail, r.db())
 			}
 		})
@@ -618,7 +618,7 @@ func TestCommands(t *testing.T) {
 func TestRunOfAnEarlierVersion(t *testing.T) {
 	r := newRig(t, t.TempDir())
 	r.old()
-	r.must(restore.ActLock)
+	r.must(hostapi.ActLock)
 	config := filepath.Join(r.member.DataDir, "config")
 	if err := os.WriteFile(config, []byte("name: etcd1"), 0o600); err != nil {
 		t.Fatal(err)
@@ -626,23 +626,23 @@ func TestRunOfAnEarlierVersion(t *testing.T) {
 	if err := r.stage(plain); err != nil {
 		t.Fatal(err)
 	}
-	r.must(restore.ActInhibit, restore.ActExchange)
+	r.must(hostapi.ActInhibit, hostapi.ActExchange)
 	if s := r.state(); s.Before != r.member.DataDir+".before-"+r.run || r.db() != "new database" {
 		t.Fatalf("the old data dir is kept as %s, and the new one has %q", s.Before, r.db())
 	}
-	r.must(restore.ActRevert)
+	r.must(hostapi.ActRevert)
 	if b, err := os.ReadFile(config); err != nil || r.db() != "old database" {
 		t.Errorf("reverted, the data dir has %q and the configuration %q, %v", r.db(), b, err)
 	}
-	r.must(restore.ActExchange, restore.ActAllow, restore.ActStart, restore.ActStart)
+	r.must(hostapi.ActExchange, hostapi.ActAllow, hostapi.ActStart, hostapi.ActStart)
 	if b, err := os.ReadFile(config); err != nil || string(b) != "name: etcd1" {
 		t.Errorf("started, the configuration has %q, %v", b, err)
 	}
-	r.must(restore.ActUnlock)
+	r.must(hostapi.ActUnlock)
 	if s := r.state(); len(s.Kept) != 1 {
 		t.Errorf("the old dirs of runs %q are kept", s.Kept)
 	}
-	r.must(restore.ActPrune)
+	r.must(hostapi.ActPrune)
 	if b, err := os.ReadFile(config); err != nil || len(r.state().Kept) != 0 {
 		t.Errorf("pruned, the configuration has %q, %v", b, err)
 	}

@@ -7,8 +7,9 @@ import (
 	"os"
 	"time"
 
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 const (
@@ -32,7 +33,7 @@ func (p *memberDirs) copyIdle(ctx context.Context, f *os.File, w io.Writer) erro
 		}
 	}
 	if err == nil {
-		_, err = io.Copy(w, reader{ctx, f})
+		_, err = io.Copy(w, disk.NewContextReader(ctx, f))
 	}
 	if err != nil {
 		return fmt.Errorf("%s: read %s: %w", p.member.Name, f.Name(), err)
@@ -48,7 +49,7 @@ func (p *memberDirs) copyIdle(ctx context.Context, f *os.File, w io.Writer) erro
 }
 
 func (p *memberDirs) awaitIdle(f *os.File) error {
-	return p.hostError(restore.HostChanged, "see whether the cluster serves again; else stop this etcd, and run the "+
+	return p.hostError(hostapi.HostChanged, "see whether the cluster serves again; else stop this etcd, and run the "+
 		"same command again",
 		"a running etcd writes to %s while it is read", f.Name())
 }

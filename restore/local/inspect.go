@@ -18,28 +18,28 @@ import (
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
-// Inspect implements [restore.Host].
-func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore.State, error) {
+// Inspect implements [hostapi.Host].
+func (h *Host) Inspect(ctx context.Context, req hostapi.InspectRequest) (hostapi.State, error) {
 	if req.File != "" {
 		f, err := kube.InspectFile(req.File)
-		return restore.State{File: &f}, err
+		return hostapi.State{File: &f}, err
 	}
 	if req.ControlPlane && req.Member.DataDir == "" {
-		return restore.State{ControlPlane: inspectControlPlane(req.Member.Service)}, nil
+		return hostapi.State{ControlPlane: inspectControlPlane(req.Member.Service)}, nil
 	}
 	p, err := h.openDirs(req.Member, req.Run)
 	if err == nil {
 		err = p.refuseOtherMachine(ctx, h.cluster)
 	}
 	if err != nil {
-		return restore.State{}, err
+		return hostapi.State{}, err
 	}
 	if req.ControlPlane {
-		s := restore.State{ControlPlane: inspectControlPlane(p.member.Service, p.state)}
+		s := hostapi.State{ControlPlane: inspectControlPlane(p.member.Service, p.state)}
 		if pod, isStatic := p.service().(staticPod); isStatic {
 			s.Host, _ = os.Hostname() // then it matches no machine
 			s.Halted = pod.findHalted()
@@ -47,13 +47,13 @@ func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore
 		return s, nil
 	}
 	if req.Turn {
-		return restore.State{Turn: p.inspectTurn(ctx)}, nil
+		return hostapi.State{Turn: p.inspectTurn(ctx)}, nil
 	}
 	return h.inspect(ctx, p, req)
 }
 
-func (h *Host) inspect(ctx context.Context, p *memberDirs, req restore.InspectRequest) (restore.State, error) {
-	s := restore.State{Member: p.member.Name, DataDir: p.data, Marker: p.markerPath(), Place: restore.PlaceOld}
+func (h *Host) inspect(ctx context.Context, p *memberDirs, req hostapi.InspectRequest) (hostapi.State, error) {
+	s := hostapi.State{Member: p.member.Name, DataDir: p.data, Marker: p.markerPath(), Place: hostapi.PlaceOld}
 	if strconv.IntSize == 32 {
 		s.MaxDatabase = math.MaxInt32 // bbolt maps the whole file
 	}
@@ -112,7 +112,7 @@ func (h *Host) inspect(ctx context.Context, p *memberDirs, req restore.InspectRe
 		s.Peers = p.inspectPeers(ctx, u)
 	}
 	if req.Ask && s.WaitsToJoin {
-		s.Answer = &restore.HostAnswer{Quorum: decide.QuorumNo,
+		s.Answer = &hostapi.HostAnswer{Quorum: decide.QuorumNo,
 			Detail: "it has no raft log, and waits for a cluster to join"}
 	} else if req.Ask {
 		s.Answer = p.askQuorum(ctx, u)
@@ -124,7 +124,7 @@ func (h *Host) inspect(ctx context.Context, p *memberDirs, req restore.InspectRe
 }
 
 // inspectRun inspects the dirs of the journal's run.
-func (h *Host) inspectRun(ctx context.Context, p *memberDirs, req restore.InspectRequest, s *restore.State) error {
+func (h *Host) inspectRun(ctx context.Context, p *memberDirs, req hostapi.InspectRequest, s *hostapi.State) error {
 	here := s.Journal.Here
 	var err error
 	if s.Place, s.Detail, err = judgePlace(here); err != nil {
@@ -151,7 +151,7 @@ func (h *Host) inspectRun(ctx context.Context, p *memberDirs, req restore.Inspec
 }
 
 // inspectDeep finds out how etcd is run, and what on the host would make a restore fail.
-func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State) {
+func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *hostapi.State) {
 	s.Problems = append(s.Problems, p.inspectPlaces(s)...)
 	if p.checkDB(p.unitDir()) == nil {
 		s.Listed, s.Learners = readMembers(p.dbPath(p.unitDir()))
@@ -199,13 +199,13 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 }
 
 // checkStopFinds reports that a stop would miss the etcd that runs, as the status of the service has.
-func (p *memberDirs) checkStopFinds(runs *restore.Flags) []restore.Problem {
+func (p *memberDirs) checkStopFinds(runs *hostapi.Flags) []hostapi.Problem {
 	if _, isStartOnly := p.service().(startOnly); isStartOnly {
-		return []restore.Problem{problem(restore.ServiceCheck, "etcd runs as %s in a container, which requorum cannot stop: "+
+		return []hostapi.Problem{problem(hostapi.ServiceCheck, "etcd runs as %s in a container, which requorum cannot stop: "+
 			"correct the member's service, or stop etcd by hand", runs.From)}
 	}
 	if service := p.member.Service; service.Status != "" && strings.Contains(service.Stop, service.Status) {
-		return []restore.Problem{problem(restore.ServiceCheck,
+		return []hostapi.Problem{problem(hostapi.ServiceCheck,
 			"etcd runs as %s, but the status and stop commands do not find "+
 				"it: remove or correct them, or stop etcd by hand", runs.From)}
 	}
@@ -214,10 +214,10 @@ func (p *memberDirs) checkStopFinds(runs *restore.Flags) []restore.Problem {
 
 // checkOwnerOfData finds a directory or a file in which the user of etcd may not write. The user can be nil. Only the
 // directory that is exchanged is in the way of a restore.
-func (p *memberDirs) checkOwnerOfData(user *machine.Owner) []restore.Problem {
+func (p *memberDirs) checkOwnerOfData(user *machine.Owner) []hostapi.Problem {
 	const wrong = "%s belongs to another user than that of etcd, user %d, who may not write there: it would not start"
 	if dir := p.unitDir(); user.LacksAccess(dir) {
-		return []restore.Problem{problem(decide.OwnerCheck, wrong+", and the new dir gets the old one's owner: %s", dir,
+		return []hostapi.Problem{problem(decide.OwnerCheck, wrong+", and the new dir gets the old one's owner: %s", dir,
 			user.UID, user.ChownCommand(dir))}
 	}
 	for _, path := range p.etcdFiles() {
@@ -228,14 +228,14 @@ func (p *memberDirs) checkOwnerOfData(user *machine.Owner) []restore.Problem {
 			}
 			found := problem(decide.OwnerCheck, wrong+" on its present data: %s", path, user.UID, user.ChownCommand(dirs...))
 			found.Warn = true
-			return []restore.Problem{found}
+			return []hostapi.Problem{found}
 		}
 	}
 	return nil
 }
 
-func problem(check message.Code, format string, args ...any) restore.Problem {
-	return restore.Problem{Check: check, Detail: fmt.Sprintf(format, args...)}
+func problem(check message.Code, format string, args ...any) hostapi.Problem {
+	return hostapi.Problem{Check: check, Detail: fmt.Sprintf(format, args...)}
 }
 
 // keptOn returns those of the runs that have left an old dir on the file system of a directory.
@@ -249,7 +249,7 @@ func (p *memberDirs) keptOn(dir string, runs []string) []string {
 }
 
 // inspectPlaces finds the free space where the member's dirs are staged, and what keeps them from being exchanged.
-func (p *memberDirs) inspectPlaces(s *restore.State) (problems []restore.Problem) {
+func (p *memberDirs) inspectPlaces(s *hostapi.State) (problems []hostapi.Problem) {
 	add := func(check message.Code, format string, args ...any) {
 		problems = append(problems, problem(check, format, args...))
 	}
@@ -287,18 +287,18 @@ func (p *memberDirs) inspectPlaces(s *restore.State) (problems []restore.Problem
 	}
 	for _, d := range dirs {
 		if err := unix.Access(d, unix.W_OK|unix.X_OK); err != nil {
-			add(restore.PermissionsCheck, "%s cannot be written to: %v; run requorum as a user who may", d, err)
+			add(hostapi.PermissionsCheck, "%s cannot be written to: %v; run requorum as a user who may", d, err)
 		}
 	}
 	if info, err := os.Stat(p.data); err == nil && !info.IsDir() {
-		add(restore.DataDirCheck, "%s is not a directory", p.data)
+		add(hostapi.DataDirCheck, "%s is not a directory", p.data)
 	}
 	return problems
 }
 
 // checkForeignFiles finds a data dir that may be another program's. f are etcd's settings, or nil. If they name a data
 // dir, they decide: installers make it the home of etcd's user, or keep other files there.
-func (p *memberDirs) checkForeignFiles(f *restore.Flags) []restore.Problem {
+func (p *memberDirs) checkForeignFiles(f *hostapi.Flags) []hostapi.Problem {
 	if _, err := os.Lstat(filepath.Join(p.data, "member")); !isMissing(err) || f != nil && f.DataDir != "" {
 		return nil
 	}
@@ -313,7 +313,7 @@ func (p *memberDirs) checkForeignFiles(f *restore.Flags) []restore.Problem {
 	if len(names) == 0 {
 		return nil
 	}
-	return []restore.Problem{problem(restore.DataDirCheck,
+	return []hostapi.Problem{problem(hostapi.DataDirCheck,
 		"%s holds %s and no directory member, so it may be another program's: "+
 			"correct data_dir; if etcd's own data was lost there: mkdir %[1]s/member", p.data,
 		strings.Join(names[:min(3, len(names))], ", "))}

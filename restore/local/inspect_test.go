@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A data_dir that names another program's folder is refused; an empty one, and one whose member was lost, are not.
@@ -40,11 +40,11 @@ func TestForeignDataDir(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			s, err := r.h.Inspect(t.Context(), restore.InspectRequest{Member: r.member, Deep: true})
+			s, err := r.h.Inspect(t.Context(), hostapi.InspectRequest{Member: r.member, Deep: true})
 			if err != nil {
 				t.Fatal(err)
 			}
-			refused := slices.ContainsFunc(s.Problems, func(p restore.Problem) bool {
+			refused := slices.ContainsFunc(s.Problems, func(p hostapi.Problem) bool {
 				return !p.Warn &&
 					strings.Contains(p.Detail, "another program's")
 			})

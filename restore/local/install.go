@@ -13,7 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/process"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -25,8 +25,8 @@ const (
 	certificateTimeout = 3 * time.Minute
 )
 
-// install does [restore.ActInstall]. It needs the file that restore-files writes on a machine without a control plane.
-func install(ctx context.Context, m restore.Member) error {
+// install does [hostapi.ActInstall]. It needs the file that restore-files writes on a machine without a control plane.
+func install(ctx context.Context, m hostapi.Member) error {
 	hasManifest := exists(m.Service.StaticPod)
 	if !exists(kube.KubeadmConfigPath) || hasManifest && exists(kube.KubeletSettings) {
 		return nil
@@ -38,19 +38,19 @@ func install(ctx context.Context, m restore.Member) error {
 	return runKubeadm(ctx, m, kube.InitCommand)
 }
 
-// enable does [restore.ActEnable].
-func enable(ctx context.Context, m restore.Member) error {
+// enable does [hostapi.ActEnable].
+func enable(ctx context.Context, m hostapi.Member) error {
 	switch m.ServiceKind() {
-	case restore.ServiceSystemd:
+	case hostapi.ServiceSystemd:
 		return enableUnit(ctx, m)
-	case restore.ServiceStaticPod:
+	case hostapi.ServiceStaticPod:
 		return finalizeKubelet(ctx, m)
 	}
 	return nil
 }
 
 // enableUnit leaves a generated unit alone, such as a quadlet's, which systemctl cannot enable.
-func enableUnit(ctx context.Context, m restore.Member) error {
+func enableUnit(ctx context.Context, m hostapi.Member) error {
 	client, unit := machine.Systemctl{Member: m.Name}, machine.UnitName(m.Service.Systemd)
 	shown, err := client.Show(ctx, unit, "UnitFileState")
 	if err != nil || shown.Get("UnitFileState") == "generated" {
@@ -62,7 +62,7 @@ func enableUnit(ctx context.Context, m restore.Member) error {
 }
 
 // finalizeKubelet makes the kubelet use the certificate that it renews, in the place of the one in its kubeconfig.
-func finalizeKubelet(ctx context.Context, m restore.Member) error {
+func finalizeKubelet(ctx context.Context, m hostapi.Member) error {
 	kubeconfig, _ := disk.ReadFile(kube.KubeletKubeconfig) // kubeadm reports a file that it cannot read
 	if !exists(kube.KubeadmConfigPath) || bytes.Contains(kubeconfig, []byte(kube.KubeletCertificate)) {
 		return nil
@@ -71,7 +71,7 @@ func finalizeKubelet(ctx context.Context, m restore.Member) error {
 	// Without that certificate, kubeadm would do nothing, and succeed.
 	for deadline := time.Now().Add(certificateTimeout); !exists(kube.KubeletCertificate); {
 		if time.Now().After(deadline) {
-			return &restore.HostError{Code: restore.HostCommand, Member: m.Name, Advice: "see journalctl -u kubelet",
+			return &hostapi.HostError{Code: hostapi.HostCommand, Member: m.Name, Advice: "see journalctl -u kubelet",
 				What: fmt.Sprintf("the kubelet has not got %s within %s", kube.KubeletCertificate, certificateTimeout)}
 		}
 		if err := timeout.Sleep(ctx, time.Second); err != nil {
@@ -81,9 +81,9 @@ func finalizeKubelet(ctx context.Context, m restore.Member) error {
 	return runKubeadm(ctx, m, kube.FinalizeCommand)
 }
 
-func runKubeadm(ctx context.Context, m restore.Member, command string) error {
+func runKubeadm(ctx context.Context, m hostapi.Member, command string) error {
 	if _, err := exec.LookPath("kubeadm"); err != nil {
-		return &restore.HostError{Code: restore.HostCommand, Member: m.Name, What: "kubeadm is not installed",
+		return &hostapi.HostError{Code: hostapi.HostCommand, Member: m.Name, What: "kubeadm is not installed",
 			Advice: "install the container runtime, and kubelet and kubeadm of the old version"}
 	}
 
@@ -96,7 +96,7 @@ func runKubeadm(ctx context.Context, m restore.Member, command string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, kubeadmTimeout, fmt.Errorf("it did not end within %s", kubeadmTimeout))
 	defer cancel()
 	if err := process.RunShell(ctx, command, process.EnvForMembers(), output); err != nil {
-		return &restore.HostError{Code: restore.HostCommand, Member: m.Name, Advice: "see whether it works by hand",
+		return &hostapi.HostError{Code: hostapi.HostCommand, Member: m.Name, Advice: "see whether it works by hand",
 			What: fmt.Sprintf("%s: %v: %s", command, err, strings.Join(process.OutputTail(output), "; "))}
 	}
 	return nil

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A unit is enabled, unless it is generated. systemctl refuses that, and the rebuild could never end.
@@ -15,8 +15,8 @@ func TestEnableUnit(t *testing.T) {
 		fakeProgram(t, "systemctl", `for last; do :; done
 case "$*" in *show*) echo UnitFileState=`+state+` ;; *enable*) echo $last >`+enabled+" ;; esac")
 
-		member := restore.Member{Name: "m1", Service: restore.Service{Systemd: "etcd"}}
-		err := new(Host).Apply(t.Context(), restore.ApplyRequest{Action: restore.ActEnable, Member: member})
+		member := hostapi.Member{Name: "m1", Service: hostapi.Service{Systemd: "etcd"}}
+		err := new(Host).Apply(t.Context(), hostapi.ApplyRequest{Action: hostapi.ActEnable, Member: member})
 		if got, _ := os.ReadFile(enabled); err != nil || string(got) != want {
 			t.Errorf("a unit that is %s: enabled %q, want %q; %v", state, got, want, err)
 		}

@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 func (p *memberDirs) journalFile(run string) string { return filepath.Join(p.state, run+".json") }
 
 // journal returns a run's journal, or nil.
-func (p *memberDirs) journal(run string) (*restore.Journal, error) {
+func (p *memberDirs) journal(run string) (*hostapi.Journal, error) {
 	data, err := os.ReadFile(p.journalFile(run))
 	if isMissing(err) {
 		return nil, nil
@@ -24,11 +24,11 @@ func (p *memberDirs) journal(run string) (*restore.Journal, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: read the journal: %w", p.member.Name, err)
 	}
-	var j restore.Journal
+	var j hostapi.Journal
 	if err := json.Unmarshal(data, &j); err != nil {
 		return nil, fmt.Errorf("%s: the journal %s is unreadable: %w", p.member.Name, p.journalFile(run), err)
 	}
-	if j.Format > restore.JournalFormat {
+	if j.Format > hostapi.JournalFormat {
 		return nil, fmt.Errorf("%s: the journal %s has format %d, which a newer requorum wrote: continue with "+
 			"that version",
 			p.member.Name, p.journalFile(run), j.Format)
@@ -37,12 +37,12 @@ func (p *memberDirs) journal(run string) (*restore.Journal, error) {
 }
 
 // newestJournal returns the journal of the unfinished run, else of the one that was planned last.
-func (p *memberDirs) newestJournal() (*restore.Journal, error) {
+func (p *memberDirs) newestJournal() (*hostapi.Journal, error) {
 	files, err := filepath.Glob(filepath.Join(globQuote(p.state), "*.json"))
 	if err != nil {
 		return nil, err
 	}
-	var best *restore.Journal
+	var best *hostapi.Journal
 	for _, f := range files {
 		j, err := p.journal(strings.TrimSuffix(filepath.Base(f), ".json"))
 		if err != nil {
@@ -55,7 +55,7 @@ func (p *memberDirs) newestJournal() (*restore.Journal, error) {
 	return best, nil
 }
 
-func isNewer(a, b *restore.Journal) bool {
+func isNewer(a, b *hostapi.Journal) bool {
 	if a.Ended.IsZero() != b.Ended.IsZero() {
 		return a.Ended.IsZero()
 	}
@@ -66,7 +66,7 @@ func globQuote(path string) string {
 	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(path)
 }
 
-func (p *memberDirs) writeJournal(j *restore.Journal) error {
+func (p *memberDirs) writeJournal(j *hostapi.Journal) error {
 	data, err := json.MarshalIndent(j, "", " ")
 	if err != nil {
 		return err
@@ -79,7 +79,7 @@ func (p *memberDirs) writeJournal(j *restore.Journal) error {
 
 // ensureJournal writes the journal of a run that begins here, or that was planned again before it exchanged anything.
 // The caller must hold the guard.
-func (p *memberDirs) ensureJournal(ctx context.Context, plan *restore.Plan) error {
+func (p *memberDirs) ensureJournal(ctx context.Context, plan *hostapi.SavedPlan) error {
 	j, err := p.journal(plan.Run)
 	if err != nil {
 		return err
@@ -95,8 +95,8 @@ func (p *memberDirs) ensureJournal(ctx context.Context, plan *restore.Plan) erro
 	if err != nil {
 		return err
 	}
-	return p.writeJournal(&restore.Journal{Format: restore.JournalFormat, Run: plan.Run, Plan: *plan,
-		Here: restore.Here{WasRunning: p.isRunning(use), LastWrite: lastWrite(p.wal).UTC(), Units: p.units()}})
+	return p.writeJournal(&hostapi.Journal{Format: hostapi.JournalFormat, Run: plan.Run, Plan: *plan,
+		Here: hostapi.Here{WasRunning: p.isRunning(use), LastWrite: lastWrite(p.wal).UTC(), Units: p.units()}})
 }
 
 // isRunning reports whether the member runs. A service that is active without a database tries in vain to start an
@@ -135,15 +135,15 @@ func (p *memberDirs) noteStopped() error {
 }
 
 // savePlan replaces the plan in the journal.
-func (p *memberDirs) savePlan(plan *restore.Plan) error {
+func (p *memberDirs) savePlan(plan *hostapi.SavedPlan) error {
 	if plan == nil {
 		return fmt.Errorf("%s: record: the request has no plan", p.member.Name)
 	}
-	return p.update(func(j *restore.Journal) { j.Plan = *plan })
+	return p.update(func(j *hostapi.Journal) { j.Plan = *plan })
 }
 
 // update changes the run's journal.
-func (p *memberDirs) update(change func(j *restore.Journal)) error {
+func (p *memberDirs) update(change func(j *hostapi.Journal)) error {
 	j, err := p.ownJournal()
 	if err != nil {
 		return err
@@ -152,10 +152,10 @@ func (p *memberDirs) update(change func(j *restore.Journal)) error {
 	return p.writeJournal(j)
 }
 
-func (p *memberDirs) ownJournal() (*restore.Journal, error) {
+func (p *memberDirs) ownJournal() (*hostapi.Journal, error) {
 	j, err := p.journal(p.run)
 	if err == nil && j == nil {
-		err = p.hostError(restore.HostLocked, "run the same command again", "the journal of run %s is gone", p.run)
+		err = p.hostError(hostapi.HostLocked, "run the same command again", "the journal of run %s is gone", p.run)
 	}
 	return j, err
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -39,7 +39,7 @@ const (
 
 // inspectEnd adds how the last run of etcd has ended. It leaves out the end of a stopped etcd whose files have changed
 // since, because a person may have removed the cause.
-func (p *memberDirs) inspectEnd(ctx context.Context, s *restore.State) {
+func (p *memberDirs) inspectEnd(ctx context.Context, s *hostapi.State) {
 	run := p.findLastRun(ctx)
 	switch {
 	case run.hasTimedOut:

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 const tornLog = `{"level":"fatal","msg":"discovery failed","error":"walpb: crc mismatch"}`
@@ -51,8 +51,8 @@ func TestEndOfUnit(t *testing.T) {
 	} {
 		show(t, c.unit)
 		fakeJournal(t, c.journal)
-		p := &memberDirs{data: t.TempDir(), member: restore.Member{Service: restore.Service{Systemd: "etcd"}}}
-		s := restore.State{Exits: 4}
+		p := &memberDirs{data: t.TempDir(), member: hostapi.Member{Service: hostapi.Service{Systemd: "etcd"}}}
+		s := hostapi.State{Exits: 4}
 		if p.inspectEnd(t.Context(), &s); !isEnd(s.LastEnd, c.want) || s.Exits != c.exits {
 			t.Errorf("%s: %+v after %d exits, want %+v after %d", name, s.LastEnd, s.Exits, c.want, c.exits)
 		}
@@ -68,7 +68,7 @@ func TestEndInLogFile(t *testing.T) {
 		os.WriteFile(log, []byte(tornLog+"\n"), 0o600))
 	for age, want := range map[time.Duration]etcd.Termination{-time.Hour: tornEnd, time.Hour: {}} {
 		err = errors.Join(err, os.Chtimes(log, time.Time{}, time.Now().Add(-age)))
-		s, inspectErr := r.h.Inspect(t.Context(), restore.InspectRequest{Member: r.member, End: true})
+		s, inspectErr := r.h.Inspect(t.Context(), hostapi.InspectRequest{Member: r.member, End: true})
 		if err = errors.Join(err, inspectErr); err != nil || !isEnd(s.LastEnd, want) {
 			t.Errorf("a log of the age %s: %+v, %v", age, s.LastEnd, err)
 		}

@@ -1,4 +1,4 @@
-// Package local carries out a restore's requests on the machine that it runs on: it is the [restore.Host] of members
+// Package local carries out a restore's requests on the machine that it runs on: it is the [hostapi.Host] of members
 // with `host: local`, and what a remote host runs on its side.
 //
 // All state is beside the member's data dir D, in plain files that a person can read:
@@ -30,25 +30,25 @@ import (
 	"github.com/requorum/requorum/internal/docker"
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/process"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
 // Host is this machine. It is safe for concurrent use.
 type Host struct {
 	now     func() time.Time
-	child   func(restore.Member) Child
-	cluster []restore.Member
+	child   func(hostapi.Member) Child
+	cluster []hostapi.Member
 	engine  *docker.Engine
 }
 
-var _ restore.Host = (*Host)(nil)
+var _ hostapi.Host = (*Host)(nil)
 
 // Options are the parts of a [Host]; zero values have defaults.
 type Options struct {
 	Now func() time.Time
 	// Child returns what runs instead of the member's service. nil means that every member has its configured service.
-	Child func(restore.Member) Child
+	Child func(hostapi.Member) Child
 }
 
 // New returns this machine as a host.
@@ -61,13 +61,13 @@ func New(o Options) *Host {
 
 // Among returns this machine as the host of the members of a cluster that have no other host. It does not inspect one
 // that the addresses of the members show to be elsewhere.
-func Among(cluster []restore.Member) *Host {
+func Among(cluster []hostapi.Member) *Host {
 	return &Host{now: time.Now, cluster: cluster, engine: docker.Local()}
 }
 
 // Owner returns the calling process as the owner of locks.
-func Owner(token string) restore.Owner {
-	o := restore.Owner{Token: token, PID: os.Getpid(), Boot: machine.BootID(), Start: machine.StartTime(os.Getpid())}
+func Owner(token string) hostapi.Owner {
+	o := hostapi.Owner{Token: token, PID: os.Getpid(), Boot: machine.BootID(), Start: machine.StartTime(os.Getpid())}
 	o.Host, _ = os.Hostname()
 	if u, err := process.CurrentUser(); err == nil {
 		o.User = u.Name
@@ -76,7 +76,7 @@ func Owner(token string) restore.Owner {
 }
 
 // openDirs returns the directories of a member, with what runs it.
-func (h *Host) openDirs(m restore.Member, run string) (*memberDirs, error) {
+func (h *Host) openDirs(m hostapi.Member, run string) (*memberDirs, error) {
 	p, err := newMemberDirs(m, run)
 	if err != nil {
 		return nil, err
@@ -89,15 +89,15 @@ func (h *Host) openDirs(m restore.Member, run string) (*memberDirs, error) {
 	return p, p.refuseUnmounted(disk.ExpectedMounts("/"))
 }
 
-// Apply implements [restore.Host].
-func (h *Host) Apply(ctx context.Context, req restore.ApplyRequest) error {
+// Apply implements [hostapi.Host].
+func (h *Host) Apply(ctx context.Context, req hostapi.ApplyRequest) error {
 	if req.File != nil {
 		return kube.WriteFile(req.File.Path, req.File.Data, req.Run)
 	}
 	switch req.Action {
-	case restore.ActInstall:
+	case hostapi.ActInstall:
 		return install(ctx, req.Member)
-	case restore.ActEnable:
+	case hostapi.ActEnable:
 		return enable(ctx, req.Member)
 	}
 	p, err := h.openDirs(req.Member, req.Run)
@@ -107,19 +107,19 @@ func (h *Host) Apply(ctx context.Context, req restore.ApplyRequest) error {
 	return h.apply(ctx, p, req)
 }
 
-func (h *Host) apply(ctx context.Context, p *memberDirs, req restore.ApplyRequest) error {
-	if req.Run == "" && req.Action == restore.ActStart {
+func (h *Host) apply(ctx context.Context, p *memberDirs, req hostapi.ApplyRequest) error {
+	if req.Run == "" && req.Action == hostapi.ActStart {
 		return h.startOutsideRun(ctx, p)
 	}
 	if req.Run == "" {
 		return fmt.Errorf("%s: action %s without a run", req.Member.Name, req.Action)
 	}
 	switch req.Action {
-	case restore.ActLock:
+	case hostapi.ActLock:
 		return h.lock(ctx, p, req)
-	case restore.ActPrune:
+	case hostapi.ActPrune:
 		return p.prune(req)
-	case restore.ActUnlock:
+	case hostapi.ActUnlock:
 		if done, err := p.isUnlocked(req.Run); done || err != nil {
 			// The answer may have been lost, and the request is repeated.
 			return err
@@ -129,9 +129,9 @@ func (h *Host) apply(ctx context.Context, p *memberDirs, req restore.ApplyReques
 		return err
 	}
 	switch req.Action {
-	case restore.ActBeat:
+	case hostapi.ActBeat:
 		return p.renewLock(req.Run, req.Owner, h.now())
-	case restore.ActRelease:
+	case hostapi.ActRelease:
 		return p.release(req)
 	}
 	return p.exclusively(ctx, func() error {
@@ -143,54 +143,54 @@ func (h *Host) apply(ctx context.Context, p *memberDirs, req restore.ApplyReques
 }
 
 // act does an action that must not overlap with another one.
-func (h *Host) act(ctx context.Context, p *memberDirs, req restore.ApplyRequest) error {
+func (h *Host) act(ctx context.Context, p *memberDirs, req hostapi.ApplyRequest) error {
 	switch req.Action {
-	case restore.ActRecord:
+	case hostapi.ActRecord:
 		return p.savePlan(req.Plan)
-	case restore.ActInhibit:
+	case hostapi.ActInhibit:
 		return p.inhibit(ctx)
-	case restore.ActStop:
+	case hostapi.ActStop:
 		p.mayKill = req.MayKill
 		return p.stop(ctx)
-	case restore.ActExchange:
+	case hostapi.ActExchange:
 		return h.exchange(ctx, p)
-	case restore.ActRevert:
+	case hostapi.ActRevert:
 		return h.revert(ctx, p)
-	case restore.ActAllow:
+	case hostapi.ActAllow:
 		return p.allow(ctx)
-	case restore.ActStart:
+	case hostapi.ActStart:
 		return h.start(ctx, p)
-	case restore.ActResume:
-		return p.service().apply(ctx, restore.ActResume)
-	case restore.ActDiscard:
+	case hostapi.ActResume:
+		return p.service().apply(ctx, hostapi.ActResume)
+	case hostapi.ActDiscard:
 		return p.discard()
-	case restore.ActUnlock:
+	case hostapi.ActUnlock:
 		return p.unlock(req, h.now())
 	}
 	return fmt.Errorf("%s: unknown action %q", req.Member.Name, req.Action)
 }
 
-// hostError returns a [restore.HostError] about the member.
-func (p *memberDirs) hostError(code restore.HostCode, advice, format string, args ...any) error {
-	return &restore.HostError{Code: code, Member: p.member.Name, Advice: advice, What: fmt.Sprintf(format, args...)}
+// hostError returns a [hostapi.HostError] about the member.
+func (p *memberDirs) hostError(code hostapi.HostCode, advice, format string, args ...any) error {
+	return &hostapi.HostError{Code: code, Member: p.member.Name, Advice: advice, What: fmt.Sprintf(format, args...)}
 }
 
 func isMissing(err error) bool { return errors.Is(err, os.ErrNotExist) }
 
 // startOutsideRun starts a member on the data that it has, unless a run has a claim on it.
 func (h *Host) startOutsideRun(ctx context.Context, p *memberDirs) error {
-	s, err := h.inspect(ctx, p, restore.InspectRequest{})
+	s, err := h.inspect(ctx, p, hostapi.InspectRequest{})
 	switch {
 	case err != nil:
 		return err
 	case s.Lock != nil:
 		return p.lockedError(s.Lock, s.Dead)
 	case s.Inhibited, s.Journal != nil && s.Journal.Ended.IsZero():
-		return p.hostError(restore.HostInhibited, "finish or roll back that run", "start: a run forbids it")
+		return p.hostError(hostapi.HostInhibited, "finish or roll back that run", "start: a run forbids it")
 	case !s.Exists || s.LastWrite.IsZero():
-		return p.hostError(restore.HostChanged, "", "start: %s holds no member; etcd would begin an empty one", p.data)
+		return p.hostError(hostapi.HostChanged, "", "start: %s holds no member; etcd would begin an empty one", p.data)
 	case p.member.ServiceProperties().SharesOnlyVolume:
-		return p.hostError(restore.HostCommand, "see the replicas and events of its StatefulSet",
+		return p.hostError(hostapi.HostCommand, "see the replicas and events of its StatefulSet",
 			"start: only Kubernetes starts this pod")
 	case !s.Stopped():
 		return nil

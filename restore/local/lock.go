@@ -13,14 +13,14 @@ import (
 
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
 func (p *memberDirs) lockFile() string { return filepath.Join(p.state, "lock") }
 
 // readLock returns the lock, or nil if the member is not locked.
-func (p *memberDirs) readLock() (*restore.Lock, error) {
+func (p *memberDirs) readLock() (*hostapi.Lock, error) {
 	data, err := os.ReadFile(p.lockFile())
 	if isMissing(err) {
 		return nil, nil
@@ -28,7 +28,7 @@ func (p *memberDirs) readLock() (*restore.Lock, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: read the lock: %w", p.member.Name, err)
 	}
-	var l restore.Lock
+	var l hostapi.Lock
 	if err := json.Unmarshal(data, &l); err != nil {
 		return nil, fmt.Errorf("%s: the lock %s is unreadable (%w): see which run left it in the journals "+
 			"beside it, and remove it if no requorum runs", p.member.Name, p.lockFile(), err)
@@ -61,11 +61,11 @@ func (p *memberDirs) withGuard(ctx context.Context, f func() error) error {
 }
 
 // Dead reports whether a lock's owner was a process of this machine and is proven gone.
-func Dead(l restore.Lock) bool { return isDead(&l) }
+func Dead(l hostapi.Lock) bool { return isDead(&l) }
 
 // isDead reports whether the lock's owner is proven gone: it ran on this machine, which has rebooted since or has no
 // such process.
-func isDead(l *restore.Lock) bool {
+func isDead(l *hostapi.Lock) bool {
 	host, err := os.Hostname()
 	if err != nil || l.Host != host {
 		return false
@@ -80,13 +80,13 @@ func isDead(l *restore.Lock) bool {
 	return l.Start != "" && start != "" && start != l.Start
 }
 
-func (p *memberDirs) lockedError(l *restore.Lock, isDead bool) error {
-	return &restore.HostError{Code: restore.HostLocked, Member: p.member.Name, Lock: l, Dead: isDead,
+func (p *memberDirs) lockedError(l *hostapi.Lock, isDead bool) error {
+	return &hostapi.HostError{Code: hostapi.HostLocked, Member: p.member.Name, Lock: l, Dead: isDead,
 		What: fmt.Sprintf("run %s of %s on %s (pid %d) holds the lock", l.Run, l.User, l.Host, l.PID)}
 }
 
 // lock locks the member for the request's run and owner, and makes sure that the journal exists.
-func (h *Host) lock(ctx context.Context, p *memberDirs, req restore.ApplyRequest) error {
+func (h *Host) lock(ctx context.Context, p *memberDirs, req hostapi.ApplyRequest) error {
 	if req.Plan == nil || req.Plan.Run != req.Run {
 		return fmt.Errorf("%s: lock: the request has no plan of run %s", p.member.Name, req.Run)
 	}
@@ -107,14 +107,14 @@ func (h *Host) lock(ctx context.Context, p *memberDirs, req restore.ApplyRequest
 			return err
 		}
 		now := h.now().UTC()
-		lock := restore.Lock{Run: req.Run, Owner: req.Owner, Since: now, Heartbeat: now}
+		lock := hostapi.Lock{Run: req.Run, Owner: req.Owner, Since: now, Heartbeat: now}
 		switch {
 		case held == nil:
 		case held.Owner.Token == req.Owner.Token && held.Run == req.Run:
 			return nil
 		case (isDead(held) || req.Gone != "" && req.Gone == held.Owner.Token) && (held.Run == req.Run ||
 			req.TakeOver == held.Run || p.hasEnded(held.Run)):
-		case req.TakeOver == held.Run && now.Sub(held.Heartbeat) > restore.StaleAfter:
+		case req.TakeOver == held.Run && now.Sub(held.Heartbeat) > hostapi.StaleAfter:
 		default:
 			return p.lockedError(held, isDead(held))
 		}
@@ -155,7 +155,7 @@ func (p *memberDirs) explainClosedState(err error) error {
 }
 
 // createLock creates the complete lock file, or fails if there is one.
-func (p *memberDirs) createLock(l restore.Lock) error {
+func (p *memberDirs) createLock(l hostapi.Lock) error {
 	data, err := json.MarshalIndent(l, "", "  ")
 	if err != nil {
 		return err
@@ -185,7 +185,7 @@ func (p *memberDirs) createLock(l restore.Lock) error {
 	return nil
 }
 
-func (p *memberDirs) writeLock(l restore.Lock) error {
+func (p *memberDirs) writeLock(l hostapi.Lock) error {
 	data, err := json.MarshalIndent(l, "", "  ")
 	if err != nil {
 		return err
@@ -198,13 +198,13 @@ func (p *memberDirs) writeLock(l restore.Lock) error {
 
 // checkOwner refuses a request whose owner does not have the lock: another process has taken over the run, or it has
 // ended.
-func (p *memberDirs) checkOwner(run string, o restore.Owner) error {
+func (p *memberDirs) checkOwner(run string, o hostapi.Owner) error {
 	l, err := p.readLock()
 	if err != nil {
 		return err
 	}
 	if l == nil {
-		return p.hostError(restore.HostLocked, "run the same command again", "the lock of run %s is gone", run)
+		return p.hostError(hostapi.HostLocked, "run the same command again", "the lock of run %s is gone", run)
 	}
 	if l.Run != run || l.Owner.Token != o.Token {
 		return p.lockedError(l, isDead(l))
@@ -213,7 +213,7 @@ func (p *memberDirs) checkOwner(run string, o restore.Owner) error {
 }
 
 // renewLock renews the heartbeat, unless the lock has another owner.
-func (p *memberDirs) renewLock(run string, o restore.Owner, now time.Time) error {
+func (p *memberDirs) renewLock(run string, o hostapi.Owner, now time.Time) error {
 	return p.withGuard(context.Background(), func() error {
 		if err := p.checkOwner(run, o); err != nil {
 			return err
@@ -228,7 +228,7 @@ func (p *memberDirs) renewLock(run string, o restore.Owner, now time.Time) error
 }
 
 // unlock ends the run here and removes the lock.
-func (p *memberDirs) unlock(req restore.ApplyRequest, now time.Time) error {
+func (p *memberDirs) unlock(req hostapi.ApplyRequest, now time.Time) error {
 	j, err := p.journal(req.Run)
 	if err != nil {
 		return err
@@ -255,7 +255,7 @@ func (p *memberDirs) isUnlocked(run string) (bool, error) {
 }
 
 // release removes the lock and keeps the journal.
-func (p *memberDirs) release(req restore.ApplyRequest) error {
+func (p *memberDirs) release(req hostapi.ApplyRequest) error {
 	return p.withGuard(context.Background(), func() error {
 		if err := p.checkOwner(req.Run, req.Owner); err != nil {
 			return err

@@ -10,13 +10,13 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
 // refuseOtherMachine returns an error if a member without a host is on another machine, as when a configuration was
 // copied. A missing address alone does not show that, because it may be translated to this machine.
-func (p *memberDirs) refuseOtherMachine(ctx context.Context, cluster []restore.Member) error {
+func (p *memberDirs) refuseOtherMachine(ctx context.Context, cluster []hostapi.Member) error {
 	if len(cluster) == 0 || p.member.ServiceProperties().HasDockerNetwork {
 		return nil
 	}
@@ -45,7 +45,7 @@ func (p *memberDirs) refuseOtherMachine(ctx context.Context, cluster []restore.M
 	}
 	_, data := os.Lstat(p.data)
 	_, state := os.Lstat(p.state)
-	isRemote := func(m restore.Member) bool { return m.Host != "" && m.Host != restore.HostLocal }
+	isRemote := func(m hostapi.Member) bool { return m.Host != "" && m.Host != hostapi.HostLocal }
 	if isMissing(data) && isMissing(state) && slices.ContainsFunc(cluster, isRemote) {
 		return fmt.Errorf("%w; if this is its machine, create its data dir %s for etcd's user", wrong, p.data)
 	}
@@ -54,7 +54,7 @@ func (p *memberDirs) refuseOtherMachine(ctx context.Context, cluster []restore.M
 
 // findAddress returns the host of a member's peer URL, and its addresses. A single member often has its peer URL on
 // loopback, which every machine has; then its client URL counts.
-func findAddress(ctx context.Context, m restore.Member) (host string, all []net.IP) {
+func findAddress(ctx context.Context, m hostapi.Member) (host string, all []net.IP) {
 	raw := m.PeerURL
 	if all = lookUpURL(ctx, raw); slices.ContainsFunc(all, net.IP.IsLoopback) {
 		if client := lookUpURL(ctx, m.ClientURL); len(client) > 0 {

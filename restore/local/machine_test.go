@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A configuration that was copied to another machine must not take that machine for the member without a host.
@@ -24,15 +24,15 @@ func TestMemberOfAnotherMachine(t *testing.T) {
 		{"IPv6", "http://[2001:db8::1]:2380", here, ssh, true, "ssh://root@[2001:db8::1]"},
 		{"a laptop", there, further, ssh, false, "create its data dir"},
 		{"a translated address", there, further, ssh, true, ""},
-		{"containers", there, further, restore.HostLocal, false, ""},
+		{"containers", there, further, hostapi.HostLocal, false, ""},
 	} {
-		m := restore.Member{Name: "a", PeerURL: c.own, ClientURL: c.own, DataDir: t.TempDir(),
-			Service: restore.Service{Start: "true", Stop: "true", Status: "false"}}
+		m := hostapi.Member{Name: "a", PeerURL: c.own, ClientURL: c.own, DataDir: t.TempDir(),
+			Service: hostapi.Service{Start: "true", Stop: "true", Status: "false"}}
 		if !c.hasData {
 			m.DataDir = filepath.Join(m.DataDir, "lost")
 		}
-		host := Among([]restore.Member{m, {Name: "b", Host: c.otherHost, PeerURL: c.other}})
-		_, err := host.Inspect(t.Context(), restore.InspectRequest{Member: m})
+		host := Among([]hostapi.Member{m, {Name: "b", Host: c.otherHost, PeerURL: c.other}})
+		_, err := host.Inspect(t.Context(), hostapi.InspectRequest{Member: m})
 		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
 			t.Errorf("%s: %v", c.name, err)
 		}
@@ -44,9 +44,9 @@ func TestDataOfAnotherMember(t *testing.T) {
 	c := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
 	c.Stop(t)
 	for _, peer := range []string{"http://203.0.113.1:2380", c.Members[0].PeerURL} {
-		m := restore.Member{Name: "a", PeerURL: peer, ClientURL: "http://203.0.113.1:2379", DataDir: c.Members[0].DataDir,
-			Service: restore.Service{Start: "true", Stop: "true", Status: "false"}}
-		_, err := Among([]restore.Member{m}).Inspect(t.Context(), restore.InspectRequest{Member: m})
+		m := hostapi.Member{Name: "a", PeerURL: peer, ClientURL: "http://203.0.113.1:2379", DataDir: c.Members[0].DataDir,
+			Service: hostapi.Service{Start: "true", Stop: "true", Status: "false"}}
+		_, err := Among([]hostapi.Member{m}).Inspect(t.Context(), hostapi.InspectRequest{Member: m})
 		if err == nil || !strings.Contains(err.Error(), "is that of "+c.Members[0].Name) {
 			t.Errorf("with the peer URL %s: %v", peer, err)
 		}

@@ -12,13 +12,13 @@ import (
 
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/docker"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
 // memberDirs are the directories of one member on this machine, with symbolic links resolved.
 type memberDirs struct {
-	member restore.Member
+	member hostapi.Member
 	run    string // may be empty
 	data   string // the data dir
 	wal    string // the WAL dir, also if it is in the data dir
@@ -28,10 +28,10 @@ type memberDirs struct {
 	child  Child  // in the place of the service, or nil
 	engine *docker.Engine
 
-	mayKill bool // see [restore.ApplyRequest].MayKill
+	mayKill bool // see [hostapi.ApplyRequest].MayKill
 }
 
-func newMemberDirs(m restore.Member, run string) (*memberDirs, error) {
+func newMemberDirs(m hostapi.Member, run string) (*memberDirs, error) {
 	if strings.ContainsAny(run, "/\x00") || run == "." || run == ".." {
 		return nil, fmt.Errorf("%s: %q is no run id", m.Name, run)
 	}
@@ -112,9 +112,9 @@ func (p *memberDirs) otherFiles(dataDir string) (others []fs.DirEntry, err error
 // isServiceFile reports whether an entry of the data dir is written by a restore or by the start script of an image.
 func (p *memberDirs) isServiceFile(name string) bool {
 	switch p.member.ServiceKind() {
-	case restore.ServiceStatefulSet:
+	case hostapi.ServiceStatefulSet:
 		return slices.Contains([]string{podState, idFile, joinFile}, name)
-	case restore.ServiceDocker:
+	case hostapi.ServiceDocker:
 		return slices.Contains([]string{guardFile, idFile, joinFile}, name) ||
 			strings.HasPrefix(name, "member.before-") || strings.HasPrefix(name, "member.staged-")
 	}
@@ -123,7 +123,7 @@ func (p *memberDirs) isServiceFile(name string) bool {
 
 // linkOtherFiles links the other files of the old data dir into the new one, such as a configuration that etcd reads at
 // its start. Only runs of earlier versions, and their rollbacks, exchange such a data dir as a whole.
-func (p *memberDirs) linkOtherFiles(j *restore.Journal) error {
+func (p *memberDirs) linkOtherFiles(j *hostapi.Journal) error {
 	if p.inner {
 		return nil
 	}
@@ -155,11 +155,11 @@ func (p *memberDirs) unitDir() string {
 }
 
 // units returns the units with their paths, without identities.
-func (p *memberDirs) units() []restore.Unit {
-	unit := func(live string) restore.Unit {
-		return restore.Unit{Live: live, Staged: live + ".staged-" + p.run, Before: live + ".before-" + p.run}
+func (p *memberDirs) units() []hostapi.Unit {
+	unit := func(live string) hostapi.Unit {
+		return hostapi.Unit{Live: live, Staged: live + ".staged-" + p.run, Before: live + ".before-" + p.run}
 	}
-	units := []restore.Unit{unit(p.unitDir())}
+	units := []hostapi.Unit{unit(p.unitDir())}
 	if p.apart {
 		units = append(units, unit(p.wal))
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -17,15 +17,15 @@ import (
 const defaultPeerURL = "http://localhost:2380"
 
 // flagsProblem returns a problem with the settings f, whose text says where they come from.
-func flagsProblem(f *restore.Flags, format string, args ...any) restore.Problem {
-	p := problem(restore.FlagsCheck, format, args...)
+func flagsProblem(f *hostapi.Flags, format string, args ...any) hostapi.Problem {
+	p := problem(hostapi.FlagsCheck, format, args...)
 	p.Origin = f.From
 	return p
 }
 
 // compareFlags returns the differences between the running etcd and the one that would be started: the restore builds
 // the data dir for the latter.
-func compareFlags(runs, would *restore.Flags) (found []restore.Problem) {
+func compareFlags(runs, would *hostapi.Flags) (found []hostapi.Problem) {
 	for _, f := range []struct{ what, runs, would string }{
 		{"name", runs.Name, would.Name}, {"data dir", runs.DataDir, would.DataDir},
 		{"WAL dir", machine.WALDirOf(would.DataDir, runs.WALDir), machine.WALDirOf(would.DataDir, would.WALDir)},
@@ -36,7 +36,7 @@ func compareFlags(runs, would *restore.Flags) (found []restore.Problem) {
 		}
 	}
 	if runs.Complete && (runs.QuotaBytes != would.QuotaBytes || len(runs.TLSFiles) != len(would.TLSFiles)) {
-		found = append(found, restore.Problem{Check: restore.ServiceCheck, Warn: true,
+		found = append(found, hostapi.Problem{Check: hostapi.ServiceCheck, Warn: true,
 			Detail: runs.From + " has another quota or other TLS files than " + would.From + " would give it"})
 	}
 	return found
@@ -44,7 +44,7 @@ func compareFlags(runs, would *restore.Flags) (found []restore.Problem) {
 
 // compareWithMember returns the differences between the configuration and the settings that the member's etcd has, or
 // would have. ports are those of the member's URLs that are in use.
-func (p *memberDirs) compareWithMember(f *restore.Flags, ports []restore.Port) (found []restore.Problem) {
+func (p *memberDirs) compareWithMember(f *hostapi.Flags, ports []hostapi.Port) (found []hostapi.Problem) {
 	m := p.member
 	differ := func(what, configured, actual string) {
 		found = append(found, flagsProblem(f, "%s is %s in the configuration, %s by %s", what, configured, actual, f.From))
@@ -69,13 +69,13 @@ func (p *memberDirs) compareWithMember(f *restore.Flags, ports []restore.Port) (
 		delete(urls, m.ClientURL)
 	}
 	for configured, listens := range urls {
-		isServed := slices.ContainsFunc(ports, func(port restore.Port) bool { return port.URL == configured })
+		isServed := slices.ContainsFunc(ports, func(port hostapi.Port) bool { return port.URL == configured })
 		switch {
 		case len(listens) == 0, slices.ContainsFunc(listens, func(u string) bool { return samePort(u, configured) }):
 		case !slices.Contains(advertised, configured):
 			differ("a URL", configured, strings.Join(listens, ","))
 		case isServed && configured != defaultPeerURL:
-			found = append(found, problem(restore.FlagsCheck, "another program serves %s, so its port cannot show that etcd is "+
+			found = append(found, problem(hostapi.FlagsCheck, "another program serves %s, so its port cannot show that etcd is "+
 				"stopped: if that program forwards to etcd, let etcd advertise the port of %s instead", configured, listens[0]))
 		}
 	}
@@ -90,14 +90,14 @@ func samePort(a, b string) bool {
 }
 
 // checkConfigFile finds that the config file of a running etcd is gone, so that it could not be started again.
-func checkConfigFile(as machine.Account, runs *restore.Flags) []restore.Problem {
+func checkConfigFile(as machine.Account, runs *hostapi.Flags) []hostapi.Problem {
 	if !filepath.IsAbs(runs.File) {
 		return nil
 	}
 	if _, err := as.ReadFile(filepath.Join(as.Root, runs.File)); !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return []restore.Problem{problem(restore.FlagsCheck,
+	return []hostapi.Problem{problem(hostapi.FlagsCheck,
 		"the config file %s of the running etcd is gone, so it would not start "+
 			"again: put it back; if its start no longer needs that file, restart etcd", runs.File)}
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -46,7 +46,7 @@ func (p *memberDirs) runStart(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ended := make(chan error, 1)
-	go func() { ended <- p.service().apply(ctx, restore.ActStart) }()
+	go func() { ended <- p.service().apply(ctx, hostapi.ActStart) }()
 	for {
 		select {
 		case err := <-ended:
@@ -61,7 +61,7 @@ func (p *memberDirs) runStart(ctx context.Context) error {
 		if dir := p.findOtherDir(ctx, u); dir != "" {
 			cancel()
 			<-ended
-			return p.hostError(restore.HostCommand, "correct data_dir or the start command, and run the same "+
+			return p.hostError(hostapi.HostCommand, "correct data_dir or the start command, and run the same "+
 				"command again",
 				"start: its etcd runs on data dir %s, and not on %s", dir, p.member.DataDir)
 		}
@@ -103,7 +103,7 @@ func memberIn(dir, wal string) dbfile.ListedMember {
 
 // warnMisplaced warns of an empty data dir if the member's data is beside it, unless etcd is known to use the
 // configured one. It is no error, because the data may have been moved away on purpose.
-func (p *memberDirs) warnMisplaced(s *restore.State) (problems []restore.Problem) {
+func (p *memberDirs) warnMisplaced(s *hostapi.State) (problems []hostapi.Problem) {
 	if s.Exists || s.Flags != nil && s.Flags.DataDir != "" {
 		return nil
 	}
@@ -111,7 +111,7 @@ func (p *memberDirs) warnMisplaced(s *restore.State) (problems []restore.Problem
 		detail := fmt.Sprintf("%s has no data, and %s has that of %s: if etcd is started on the latter, "+
 			"correct data_dir",
 			p.data, dir, p.member.Name)
-		problems = append(problems, restore.Problem{Check: restore.DataDirCheck, Warn: true, Detail: detail})
+		problems = append(problems, hostapi.Problem{Check: hostapi.DataDirCheck, Warn: true, Detail: detail})
 	}
 	return problems
 }

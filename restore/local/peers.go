@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -41,7 +41,7 @@ func (p *memberDirs) inspectPeers(ctx context.Context, use placeUse) *etcd.PeerV
 	dialing.Wait()
 
 	// The kernel also knows a port that a firewall hides, and one whose queue a suspended process has let run full.
-	isPeerPort := func(port restore.Port) bool { return port.URL == p.member.PeerURL }
+	isPeerPort := func(port hostapi.Port) bool { return port.URL == p.member.PeerURL }
 	view.IsListening = view.IsListening || slices.ContainsFunc(use.ports, isPeerPort)
 	for _, process := range use.processes {
 		if sharesMachine && machine.IsEtcd(process.Command) {
@@ -63,7 +63,7 @@ func (p *memberDirs) inspectPeers(ctx context.Context, use placeUse) *etcd.PeerV
 }
 
 // findListenPeer returns etcd's own --listen-peer-urls, or nil if they are unknown. reached is from findListeners.
-func (p *memberDirs) findListenPeer(ctx context.Context, use placeUse, reached *restore.Flags) []string {
+func (p *memberDirs) findListenPeer(ctx context.Context, use placeUse, reached *hostapi.Flags) []string {
 	if !p.member.ServiceProperties().HasDockerNetwork {
 		return reached.ListenPeer
 	}
@@ -98,7 +98,7 @@ func (p *memberDirs) readStoredPeers() *etcd.PeerView {
 }
 
 // probeOwnPort reports whether the member's peer port accepts a connection, and then leaves a request unanswered.
-func (p *memberDirs) probeOwnPort(ctx context.Context, flags *restore.Flags,
+func (p *memberDirs) probeOwnPort(ctx context.Context, flags *hostapi.Flags,
 	user machine.Account) (isOpen, isSilent bool) {
 	urls := p.localPeerURLs(flags)
 	if len(urls) == 0 {
@@ -116,7 +116,7 @@ func (p *memberDirs) probeOwnPort(ctx context.Context, flags *restore.Flags,
 
 // askAsPeer returns nil if the member's own peer URL gives any answer. It presents etcd's certificate for peers,
 // because etcd rejects any other one before it serves.
-func askAsPeer(ctx context.Context, u string, flags *restore.Flags, user machine.Account) error {
+func askAsPeer(ctx context.Context, u string, flags *hostapi.Flags, user machine.Account) error {
 	peerPair := flags.KeyPairs[max(0, len(flags.KeyPairs)-1):] // it is listed last
 	response, err := get(ctx, u+"/version", clientConfigs(u, user, peerPair)[0])
 	if err == nil {

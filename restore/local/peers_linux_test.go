@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A wrong scheme in the configuration must not look like a switch of etcd to TLS, for which a restore is offered.
@@ -30,9 +30,9 @@ func TestListenPeerOfContainerIsEtcdsOwn(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	p := &memberDirs{member: restore.Member{PeerURL: configured, Service: restore.Service{Docker: "etcd"}}}
-	use := placeUse{processes: []restore.Process{{PID: etcd.Process.Pid}}}
-	got := p.findListenPeer(t.Context(), use, &restore.Flags{ListenPeer: []string{configured}})
+	p := &memberDirs{member: hostapi.Member{PeerURL: configured, Service: hostapi.Service{Docker: "etcd"}}}
+	use := placeUse{processes: []hostapi.Process{{PID: etcd.Process.Pid}}}
+	got := p.findListenPeer(t.Context(), use, &hostapi.Flags{ListenPeer: []string{configured}})
 	if !slices.Equal(got, []string{own}) {
 		t.Errorf("etcd listens at %v, want %s", got, own)
 	}

@@ -6,15 +6,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
 // placeUse is who uses a member's directories and ports.
 type placeUse struct {
 	serviceStatus
-	processes []restore.Process
-	ports     []restore.Port
+	processes []hostapi.Process
+	ports     []hostapi.Port
 }
 
 func (u placeUse) stopped() bool { return !u.active && len(u.processes) == 0 && len(u.ports) == 0 }
@@ -66,8 +66,8 @@ func (p *memberDirs) findProcesses(ctx context.Context, s serviceStatus) (u plac
 	if u.ports, err = machine.Listening(ctx, u.processes, p.member.PeerURL, p.member.ClientURL); err != nil {
 		return u, fmt.Errorf("%s: look who listens on its ports: %w", p.member.Name, err)
 	}
-	isOfOther := func(port restore.Port) bool {
-		isOwner := func(process restore.Process) bool { return process.PID == port.PID }
+	isOfOther := func(port hostapi.Port) bool {
+		isOwner := func(process hostapi.Process) bool { return process.PID == port.PID }
 		return port.PID != 0 && !slices.ContainsFunc(u.processes, isOwner)
 	}
 	if !slices.ContainsFunc(u.ports, isOfOther) {
@@ -77,7 +77,7 @@ func (p *memberDirs) findProcesses(ctx context.Context, s serviceStatus) (u plac
 	if u.processes, err = p.processes(); err != nil {
 		return u, fmt.Errorf("%s: look for processes: %w", p.member.Name, err)
 	}
-	u.ports = slices.DeleteFunc(u.ports, func(port restore.Port) bool {
+	u.ports = slices.DeleteFunc(u.ports, func(port hostapi.Port) bool {
 		return isOfOther(port) && !machine.IsAlive(port.PID)
 	})
 	return u, nil
@@ -85,7 +85,7 @@ func (p *memberDirs) findProcesses(ctx context.Context, s serviceStatus) (u plac
 
 // readProcessFlags returns the settings of the member's running etcd and its account, or nil.
 func (p *memberDirs) readProcessFlags(ctx context.Context,
-	running []restore.Process) (*restore.Flags, machine.Account) {
+	running []hostapi.Process) (*hostapi.Flags, machine.Account) {
 	if p.member.ServiceProperties().SharesOnlyVolume { // its processes cannot be seen
 		return nil, machine.Account{}
 	}

@@ -4,13 +4,13 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
 // processes returns the processes of etcd on the member's directories: they have a file in these open, wherever the
 // dirs were renamed to, or name the data dir in their command line or environment. Other programs do not count.
-func (p *memberDirs) processes() ([]restore.Process, error) {
+func (p *memberDirs) processes() ([]hostapi.Process, error) {
 	var dirs []string
 	for _, u := range p.units() {
 		dirs = append(dirs, u.Live)

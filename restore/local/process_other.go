@@ -2,12 +2,14 @@
 
 package local
 
-import "github.com/requorum/requorum/restore"
+import (
+	"github.com/requorum/requorum/restore/hostapi"
+)
 
 // Without /proc a member counts as running by its status command, its ports and etcd's lock on its database.
 
 // processes returns one process without a PID if etcd's lock on the member's database is held.
-func (p *memberDirs) processes() ([]restore.Process, error) {
+func (p *memberDirs) processes() ([]hostapi.Process, error) {
 	unlock, free, err := lockDB(p.dbPath(p.unitDir()))
 	if err != nil {
 		return nil, err
@@ -16,5 +18,5 @@ func (p *memberDirs) processes() ([]restore.Process, error) {
 	if free {
 		return nil, nil
 	}
-	return []restore.Process{{Command: "etcd", How: "holds the lock of the database"}}, nil
+	return []hostapi.Process{{Command: "etcd", How: "holds the lock of the database"}}, nil
 }

@@ -9,15 +9,15 @@ import (
 
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/process"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
 // checkProgram finds a start command that names a missing etcd, or another one than runs, as after an upgrade into a
 // new directory. runs is nil if no etcd runs. Only a command that cannot work is in the way of a restore, because a
 // person may want to restore with another version.
-func (p *memberDirs) checkProgram(ctx context.Context, o machine.Launch, runs *restore.Flags,
-	user machine.Account) []restore.Problem {
+func (p *memberDirs) checkProgram(ctx context.Context, o machine.Launch, runs *hostapi.Flags,
+	user machine.Account) []hostapi.Problem {
 	if !p.member.ServiceProperties().IsScripted {
 		return nil
 	}
@@ -29,9 +29,9 @@ func (p *memberDirs) checkProgram(ctx context.Context, o machine.Launch, runs *r
 		}
 	}
 	if missing, isDirect := findMissingProgram(p.member.Service.Start); missing != "" && (isDirect || runsHere) {
-		found := problem(restore.ProgramCheck, "the start command names %s, which is missing: %s", missing, edit)
+		found := problem(hostapi.ProgramCheck, "the start command names %s, which is missing: %s", missing, edit)
 		found.Warn = !isDirect
-		return []restore.Problem{found}
+		return []hostapi.Problem{found}
 	}
 	if !runsHere || o.Flags == nil || disk.IsSameFile(o.Flags.Program, runs.Program) {
 		return nil
@@ -42,10 +42,10 @@ func (p *memberDirs) checkProgram(ctx context.Context, o machine.Launch, runs *r
 	if named == "" || running == "" || named == running {
 		return nil
 	}
-	found := problem(restore.ProgramCheck, "etcd %s runs, but the start command names %s, which is etcd %s: %s", running,
+	found := problem(hostapi.ProgramCheck, "etcd %s runs, but the start command names %s, which is etcd %s: %s", running,
 		o.Flags.Program, named, edit)
 	found.Warn = true
-	return []restore.Problem{found}
+	return []hostapi.Problem{found}
 }
 
 // findMissingProgram returns the absolute path by which a command runs etcd, if there is no such file. isDirect

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 func TestProgramOfStartCommand(t *testing.T) {
@@ -22,10 +22,10 @@ func TestProgramOfStartCommand(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	running := &restore.Flags{Program: dir + "/etcd-2"}
+	running := &hostapi.Flags{Program: dir + "/etcd-2"}
 	for _, c := range []struct {
 		start string
-		runs  *restore.Flags
+		runs  *hostapi.Flags
 		want  string
 		warn  bool
 	}{
@@ -36,14 +36,14 @@ func TestProgramOfStartCommand(t *testing.T) {
 		{"cd / && exec @/etcd-1 --name a &", nil, "", false},
 		{"cd / && exec @/etcd --name a &", running, "names @/etcd, which is missing: write @/etcd-2 in", false},
 		{"cd / && exec @/etcd --name a &", nil, "names @/etcd, which is missing: install it", false},
-		{"@/etcd --name a &", &restore.Flags{Program: dir + "/etcd"}, "which is missing: install it", false},
+		{"@/etcd --name a &", &hostapi.Flags{Program: dir + "/etcd"}, "which is missing: install it", false},
 		{"runuser -u a -- @/etcd --name a &", running, "names @/etcd, which is missing", true},
 		{"mount @ && @/etcd --name a &", nil, "", false},
 		{"cd @/etcd && ./start.sh --data-dir @/etcd", running, "", false},
 		{"systemctl start etcd", running, "", false},
 	} {
 		start, want := strings.ReplaceAll(c.start, "@", dir), strings.ReplaceAll(c.want, "@", dir)
-		p := &memberDirs{data: dir, member: restore.Member{Service: restore.Service{Start: start}}}
+		p := &memberDirs{data: dir, member: hostapi.Member{Service: hostapi.Service{Start: start}}}
 		o := commands{p}.forecast(t.Context())
 		found := p.checkProgram(t.Context(), o, c.runs, p.programAccount(o))
 		if (len(found) == 0) != (want == "") ||

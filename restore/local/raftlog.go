@@ -15,7 +15,7 @@ import (
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -32,10 +32,10 @@ func (p *memberDirs) keptDirs() (unit, wal string, err error) {
 
 // inspectLog adds to s what the member's database and raft log contain. If the named run has kept the old dirs, it
 // reads those, and otherwise the present ones. s.Log stays nil if there is no old member to read.
-func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest, s *restore.State) (err error) {
+func (p *memberDirs) inspectLog(ctx context.Context, req hostapi.InspectRequest, s *hostapi.State) (err error) {
 	// The dirs that a run has installed are never read in the place of the old ones.
 	isKept := p.run != "" && s.Before != ""
-	isInPlace := p.run == "" || s.Place == restore.PlaceOld
+	isInPlace := p.run == "" || s.Place == hostapi.PlaceOld
 	if !isKept && !isInPlace {
 		return nil
 	}
@@ -54,7 +54,7 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 	}
 
 	// A damaged database can be the reason why etcd keeps crashing, and only the hash reads all of its pages.
-	req.Hash = req.Hash || s.Exits >= restore.EndsAgain || s.AwaitsRestart()
+	req.Hash = req.Hash || s.Exits >= hostapi.EndsAgain || s.AwaitsRestart()
 	facts, err := p.gatherDisk(ctx, unit, wal, req)
 	if err != nil {
 		return err
@@ -74,7 +74,7 @@ func (p *memberDirs) hasNoData(ctx context.Context, unit, wal string) bool {
 }
 
 // gatherDisk reads the database, and then the raft log. A file that cannot be read is a fact, and no error.
-func (p *memberDirs) gatherDisk(ctx context.Context, unit, wal string, req restore.InspectRequest) (diskFacts, error) {
+func (p *memberDirs) gatherDisk(ctx context.Context, unit, wal string, req hostapi.InspectRequest) (diskFacts, error) {
 	written := lastWrite(wal).UTC()
 	db, err := p.gatherDB(ctx, unit, req)
 	if err != nil {
@@ -149,7 +149,7 @@ func isLogBefore(ctx context.Context, wal string, index uint64) bool {
 }
 
 // gatherDB reads the database. It returns an error only if it is unknown whether the file exists.
-func (p *memberDirs) gatherDB(ctx context.Context, unit string, req restore.InspectRequest) (dbFacts, error) {
+func (p *memberDirs) gatherDB(ctx context.Context, unit string, req hostapi.InspectRequest) (dbFacts, error) {
 	path := p.dbPath(unit)
 	info, err := os.Stat(path)
 	if isMissing(err) {
@@ -249,7 +249,7 @@ func readPosition(path string) (*dbfile.Position, error) {
 }
 
 // fetchLog writes the entries above an index of one of the member's raft logs.
-func (p *memberDirs) fetchLog(ctx context.Context, req restore.FetchRequest, w io.Writer) (err error) {
+func (p *memberDirs) fetchLog(ctx context.Context, req hostapi.FetchRequest, w io.Writer) (err error) {
 	unit, wal := p.unitDir(), p.wal
 	if req.Before != "" {
 		unit, wal, err = p.keptDirs()

@@ -9,7 +9,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A cluster has version 3.0.0 until each member has reported its own.
@@ -27,7 +27,7 @@ func TestVersionOfADisk(t *testing.T) {
 		err = errors.Join(db.Update(func(tx *bolt.Tx) error {
 			return tx.Bucket([]byte("cluster")).Put([]byte("clusterVersion"), []byte(stored))
 		}), db.Close())
-		s, inspectErr := r.h.Inspect(t.Context(), restore.InspectRequest{Member: r.member, Log: true})
+		s, inspectErr := r.h.Inspect(t.Context(), hostapi.InspectRequest{Member: r.member, Log: true})
 		if err := errors.Join(err, inspectErr); err != nil || s.Log == nil || s.Log.Version != want {
 			t.Errorf("with %s: got %+v, %v; want version %q", stored, s.Log, err, want)
 		}

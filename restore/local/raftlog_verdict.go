@@ -10,7 +10,7 @@ import (
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // diskFacts are what was read from the disk of one member.
@@ -127,7 +127,7 @@ func judgeLog(f diskFacts) logVerdict {
 
 // describeDisk returns the reply of a host. Problem means that the disk as a whole cannot be judged. DBDamage concerns
 // only the database, and Damage only the log.
-func describeDisk(f diskFacts, v diskVerdict) *restore.RaftLog {
+func describeDisk(f diskFacts, v diskVerdict) *hostapi.RaftLog {
 	l := measureDisk(f, v)
 
 	switch v.log {
@@ -158,8 +158,8 @@ func describeDisk(f diskFacts, v diskVerdict) *restore.RaftLog {
 }
 
 // measureDisk returns the reply of a host without the descriptions of what is wrong.
-func measureDisk(f diskFacts, v diskVerdict) *restore.RaftLog {
-	l := &restore.RaftLog{Written: f.written, DBBytes: f.db.bytes, V2Keys: f.v2Keys}
+func measureDisk(f diskFacts, v diskVerdict) *hostapi.RaftLog {
+	l := &hostapi.RaftLog{Written: f.written, DBBytes: f.db.bytes, V2Keys: f.v2Keys}
 
 	applied := f.db.position
 	switch {

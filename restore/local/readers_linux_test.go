@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // Only etcd counts as etcd: a program that has a file of the data dir open must not keep a member down.
@@ -46,12 +46,12 @@ func TestOnlyEtcdRunsAMember(t *testing.T) {
 			if test.isMember {
 				return
 			}
-			r.must(restore.ActLock)
+			r.must(hostapi.ActLock)
 			if err := r.stage(plain); err != nil {
 				t.Fatal(err)
 			}
-			r.must(restore.ActInhibit, restore.ActStop, restore.ActExchange, restore.ActAllow, restore.ActStart)
-			if _, err := os.Stat(filepath.Join(dir, "started")); err != nil || r.state().Place != restore.PlaceNew {
+			r.must(hostapi.ActInhibit, hostapi.ActStop, hostapi.ActExchange, hostapi.ActAllow, hostapi.ActStart)
+			if _, err := os.Stat(filepath.Join(dir, "started")); err != nil || r.state().Place != hostapi.PlaceNew {
 				t.Errorf("the new member was not started: %v", err)
 			}
 		})

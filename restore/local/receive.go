@@ -8,7 +8,8 @@ import (
 	"io"
 	"os"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // partialDB returns the path of the database while it arrives from another machine. It is next to the staged dir, so
@@ -17,14 +18,14 @@ func (p *memberDirs) partialDB() string { return p.units()[0].Staged + ".db" }
 
 // receive completes the partial file. After an interruption it keeps what has arrived. It removes the file if it is not
 // the announced database.
-func receive(ctx context.Context, path string, t restore.Transfer, req restore.StageRequest) (err error) {
+func receive(ctx context.Context, path string, t hostapi.Transfer, req hostapi.StageRequest) (err error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	sum := restore.NewChecksum()
-	size, err := io.Copy(sum, reader{ctx, f})
+	sum := hostapi.NewChecksum()
+	size, err := io.Copy(sum, disk.NewContextReader(ctx, f))
 	if err != nil {
 		return fmt.Errorf("read what arrived before: %w", err)
 	}
@@ -42,7 +43,7 @@ func receive(ctx context.Context, path string, t restore.Transfer, req restore.S
 			return err
 		}
 	}
-	n, err := io.Copy(f, io.TeeReader(reader{ctx, t}, sum))
+	n, err := io.Copy(f, io.TeeReader(disk.NewContextReader(ctx, t), sum))
 	if err != nil {
 		return fmt.Errorf("receive the database: %w", err)
 	}

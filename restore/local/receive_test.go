@@ -18,7 +18,7 @@ import (
 
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/etcdtest"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // arrival is a transfer of the new database that may break off.
@@ -31,7 +31,7 @@ type arrival struct {
 func (a *arrival) Resume(size int64, sum string) (int64, error) {
 	from := int64(0)
 	if size <= int64(len(newDatabase())) {
-		have := restore.NewChecksum()
+		have := hostapi.NewChecksum()
 		_, _ = have.Write(newDatabase()[:size])
 		if hex.EncodeToString(have.Sum(nil)) == sum {
 			from = size
@@ -54,7 +54,7 @@ func (brokenReader) Read([]byte) (int, error) { return 0, errors.New("the line i
 func TestTransfer(t *testing.T) {
 	r := newRig(t, t.TempDir())
 	r.old()
-	r.must(restore.ActLock)
+	r.must(hostapi.ActLock)
 	part := r.member.DataDir + ".staged-" + r.run + ".db"
 	from := func(a *arrival) error { return r.stage(func(io.Reader) io.Reader { return a }) }
 
@@ -81,7 +81,7 @@ func TestTransfer(t *testing.T) {
 	if _, err := os.Stat(part); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the part is still there beside the whole: %v", err)
 	}
-	r.must(restore.ActDiscard)
+	r.must(hostapi.ActDiscard)
 
 	if err := from(&arrival{breakAt: 7000}); err == nil {
 		t.Fatal("a broken transfer is no error")
@@ -90,12 +90,12 @@ func TestTransfer(t *testing.T) {
 	if err := from(a); err != nil || a.resumed != 7000 {
 		t.Errorf("the transfer began anew at %d: %v", a.resumed, err)
 	}
-	r.must(restore.ActDiscard)
+	r.must(hostapi.ActDiscard)
 
 	if err := from(&arrival{breakAt: 1000}); err == nil {
 		t.Fatal("a broken transfer is no error")
 	}
-	r.must(restore.ActDiscard)
+	r.must(hostapi.ActDiscard)
 	if left, _ := filepath.Glob(r.member.DataDir + ".staged-*"); len(left) > 0 {
 		t.Errorf("a discarded run left %v", left)
 	}
@@ -118,7 +118,7 @@ func TestLabel(t *testing.T) {
 				fakeProgram(t, "matchpathcon",
 					`[ "$*" = "-n -m dir `+r.member.DataDir+`" ] && echo system_u:object_r:etcd_var_lib_t:s0`)
 			}
-			r.must(restore.ActLock)
+			r.must(hostapi.ActLock)
 			if err := r.stage(plain); err != nil {
 				t.Fatal(err)
 			}
@@ -165,7 +165,7 @@ func fakeProgram(t *testing.T, name, script string) {
 func TestAlone(t *testing.T) {
 	r := newRig(t, t.TempDir())
 	r.old()
-	r.must(restore.ActLock)
+	r.must(hostapi.ActLock)
 	p, err := newMemberDirs(r.member, r.run)
 	if err != nil {
 		t.Fatal(err)
@@ -182,13 +182,13 @@ func TestAlone(t *testing.T) {
 	<-working
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	req := restore.ApplyRequest{Action: restore.ActInhibit, Member: r.member, Run: r.run, Owner: r.owner}
+	req := hostapi.ApplyRequest{Action: hostapi.ActInhibit, Member: r.member, Run: r.run, Owner: r.owner}
 	if err := r.h.Apply(ctx, req); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("it did not wait: %v", err)
 	}
 	later := make(chan error, 1)
 	go func() { later <- r.h.Apply(t.Context(), req) }()
-	taken := restore.Lock{Run: r.run, Token: "somebody else"}
+	taken := hostapi.Lock{Run: r.run, Token: "somebody else"}
 	if err := p.writeLock(taken); err != nil { // in either order: the later request must see it
 		t.Fatal(err)
 	}
@@ -196,8 +196,8 @@ func TestAlone(t *testing.T) {
 	if err := <-earlier; err != nil {
 		t.Fatal(err)
 	}
-	var locked *restore.HostError
-	if err := <-later; !errors.As(err, &locked) || locked.Code != restore.HostLocked {
+	var locked *hostapi.HostError
+	if err := <-later; !errors.As(err, &locked) || locked.Code != hostapi.HostLocked {
 		t.Errorf("a request of a former owner was carried out: %v", err)
 	}
 	if _, err := os.Stat(p.markerPath()); !errors.Is(err, os.ErrNotExist) {
@@ -209,11 +209,11 @@ func TestAlone(t *testing.T) {
 // other reason.
 func TestGone(t *testing.T) {
 	r := newRig(t, t.TempDir())
-	r.owner = restore.Owner{Token: "first", Host: "elsewhere", PID: 1}
-	r.must(restore.ActLock)
-	plan := restore.Plan{Run: r.run, Kind: restore.PlanRestore, Started: time0}
-	req := restore.ApplyRequest{Action: restore.ActLock, Member: r.member, Run: r.run,
-		Owner: restore.Owner{Token: "second", Host: "elsewhere"}, Plan: &plan}
+	r.owner = hostapi.Owner{Token: "first", Host: "elsewhere", PID: 1}
+	r.must(hostapi.ActLock)
+	plan := hostapi.SavedPlan{Run: r.run, Started: time0}
+	req := hostapi.ApplyRequest{Action: hostapi.ActLock, Member: r.member, Run: r.run,
+		Owner: hostapi.Owner{Token: "second", Host: "elsewhere"}, Plan: &plan}
 	for _, gone := range []string{"", "another"} {
 		req.Gone = gone
 		if err := r.h.Apply(t.Context(), req); err == nil {
@@ -221,8 +221,7 @@ func TestGone(t *testing.T) {
 		}
 	}
 	other := req
-	other.Run, other.Gone, other.Plan = "r99999999999", "first", &restore.Plan{Run: "r99999999999",
-		Kind: restore.PlanRestore, Started: time0}
+	other.Run, other.Gone, other.Plan = "r99999999999", "first", &hostapi.SavedPlan{Run: "r99999999999", Started: time0}
 	if err := r.h.Apply(t.Context(), other); err == nil {
 		t.Error("another run took the lock of a dead one without being told to")
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/requorum/requorum/internal/kube"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -12,10 +12,10 @@ import (
 type Server struct {
 	PID int
 	// With paths of this machine; DataDir is empty if it is unknown where the data dir of a container is.
-	Flags *restore.Flags
+	Flags *hostapi.Flags
 	// Service is what runs it: a systemd unit, a static pod, a container or, for a process that this user has started
 	// by hand, commands that repeat its command line. The zero value means unknown.
-	Service restore.Service
+	Service hostapi.Service
 	// Fleeting lists, for a person, the paths that a restore needs and that a reboot or the end of a process removes.
 	Fleeting string
 	// APIServer is the one beside a static pod, or nil.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -15,10 +15,10 @@ type service interface {
 	// status returns what the service manager reports. An error means that it is unknown whether etcd runs.
 	status(ctx context.Context) (serviceStatus, error)
 
-	// apply does [restore.ActInhibit], [restore.ActStop], [restore.ActAllow], [restore.ActStart] or
-	// [restore.ActResume]. An action can be repeated, and completes an interrupted one. A start returns when etcd runs,
+	// apply does [hostapi.ActInhibit], [hostapi.ActStop], [hostapi.ActAllow], [hostapi.ActStart] or
+	// [hostapi.ActResume]. An action can be repeated, and completes an interrupted one. A start returns when etcd runs,
 	// or will run without further help. It does not wait until etcd is ready, which can need a quorum.
-	apply(ctx context.Context, a restore.Action) error
+	apply(ctx context.Context, a hostapi.Action) error
 
 	// forecast returns how etcd would be started, and what would prevent that. It changes nothing.
 	forecast(ctx context.Context) machine.Launch
@@ -41,7 +41,7 @@ type dirMaker interface {
 type isolatedService interface {
 	// listeners returns etcd's settings with the URLs at which this machine reaches them, and the user who reads their
 	// files. It returns an error if there is no such URL.
-	listeners(ctx context.Context, running []restore.Process) (*restore.Flags, machine.Account, error)
+	listeners(ctx context.Context, running []hostapi.Process) (*hostapi.Flags, machine.Account, error)
 }
 
 // serviceStatus is what a service manager reports.
@@ -69,13 +69,13 @@ func (p *memberDirs) service() service {
 
 	s := p.member.Service
 	switch s.Kind() {
-	case restore.ServiceStatefulSet:
+	case hostapi.ServiceStatefulSet:
 		return sharedPod{p, s.Pod}
-	case restore.ServiceSystemd:
+	case hostapi.ServiceSystemd:
 		return systemd{p, machine.UnitName(s.Systemd)}
-	case restore.ServiceStaticPod:
+	case hostapi.ServiceStaticPod:
 		return staticPod{p, filepath.Clean(s.StaticPod)}
-	case restore.ServiceDocker:
+	case hostapi.ServiceDocker:
 		return dockerContainer{p, s.Docker}
 	}
 	if s.Start != "" && s.Stop == "" {

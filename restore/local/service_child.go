@@ -3,7 +3,7 @@ package local
 import (
 	"context"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -26,11 +26,11 @@ func (c child) status(context.Context) (serviceStatus, error) {
 	return serviceStatus{active: c.Running(), hasOwnPorts: true}, nil
 }
 
-func (c child) apply(ctx context.Context, a restore.Action) error {
+func (c child) apply(ctx context.Context, a hostapi.Action) error {
 	switch a {
-	case restore.ActStart:
+	case hostapi.ActStart:
 		return c.Start(ctx)
-	case restore.ActStop:
+	case hostapi.ActStop:
 		return c.Stop(ctx)
 	}
 	return nil

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -17,14 +17,14 @@ func (c commands) status(ctx context.Context) (serviceStatus, error) {
 	return serviceStatus{active: err == nil && code == 0, output: output}, err
 }
 
-func (c commands) apply(ctx context.Context, a restore.Action) error {
+func (c commands) apply(ctx context.Context, a hostapi.Action) error {
 	s := c.member.Service
-	text := map[restore.Action]string{restore.ActInhibit: s.Inhibit, restore.ActStop: s.Stop, restore.ActAllow: s.Allow,
-		restore.ActStart: s.Start}[a]
+	text := map[hostapi.Action]string{hostapi.ActInhibit: s.Inhibit, hostapi.ActStop: s.Stop, hostapi.ActAllow: s.Allow,
+		hostapi.ActStart: s.Start}[a]
 	if text == "" {
 		return nil
 	}
-	if a != restore.ActStop {
+	if a != hostapi.ActStop {
 		return c.mustRunShell(ctx, string(a), text)
 	}
 	code, output, err := c.runShell(ctx, "stop", text)

@@ -14,7 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/docker"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -118,23 +118,23 @@ func isJustRestarted(c docker.Container) bool {
 	return c.State.Running && !c.State.Restarting && c.RestartCount > 0 && time.Since(c.State.StartedAt) < crashesWithin
 }
 
-func (d dockerContainer) apply(ctx context.Context, a restore.Action) (err error) {
+func (d dockerContainer) apply(ctx context.Context, a hostapi.Action) (err error) {
 	ctx, cancel := d.bound(ctx)
 	defer cancel()
 	switch a {
-	case restore.ActInhibit:
+	case hostapi.ActInhibit:
 		err = d.inhibit(ctx)
-	case restore.ActStop:
+	case hostapi.ActStop:
 		err = d.stop(ctx)
-	case restore.ActAllow:
+	case hostapi.ActAllow:
 		err = d.allow(ctx)
-	case restore.ActStart:
+	case hostapi.ActStart:
 		err = d.start(ctx)
 	}
 	if errors.Is(err, docker.ErrMissing) {
-		return d.hostError(restore.HostCommand, createAdvice+"; then run the same command again", "%s: %v", a, err)
+		return d.hostError(hostapi.HostCommand, createAdvice+"; then run the same command again", "%s: %v", a, err)
 	} else if err != nil {
-		return d.hostError(restore.HostCommand, "repair that, and run the same command again", "%s: %v", a, err)
+		return d.hostError(hostapi.HostCommand, "repair that, and run the same command again", "%s: %v", a, err)
 	}
 	return nil
 }
@@ -235,7 +235,7 @@ func (d dockerContainer) forecast(ctx context.Context) (o machine.Launch) {
 	defer cancel()
 	c, place, err := d.inspect(ctx)
 	if errors.Is(err, docker.ErrMissing) {
-		o.AddProblem(restore.ServiceCheck, "container %s does not exist: correct service.docker of member %s, or %s", d.name,
+		o.AddProblem(hostapi.ServiceCheck, "container %s does not exist: correct service.docker of member %s, or %s", d.name,
 			d.member.Name, createAdvice)
 		return o
 	}
@@ -244,7 +244,7 @@ func (d dockerContainer) forecast(ctx context.Context) (o machine.Launch) {
 		volumes, err = d.engine.Volumes(ctx, c)
 	}
 	if err != nil {
-		o.AddProblem(restore.ServiceCheck, "%v", err)
+		o.AddProblem(hostapi.ServiceCheck, "%v", err)
 		return o
 	}
 	o, unreachable := machine.LaunchOfContainer(c, volumes, machine.FindEtcdIn(c), d.configuredPath)
@@ -252,24 +252,24 @@ func (d dockerContainer) forecast(ctx context.Context) (o machine.Launch) {
 	case unused != "":
 		o.AddProblem(decide.UnusedDataCheck, "%s", unused)
 	case unreachable != nil:
-		o.AddProblem(restore.DataDirCheck, "%v", unreachable)
+		o.AddProblem(hostapi.DataDirCheck, "%v", unreachable)
 	case !volumes.Contains(d.data):
-		o.AddProblem(restore.DataDirCheck,
+		o.AddProblem(hostapi.DataDirCheck,
 			"%s is in no volume of container %s: correct data_dir, which is a path on the host, or run "+
 				"requorum config update. If that directory still has etcd's data, first stop the container and copy the data "+
 				"into its volume, because it can be newer than every backup; docker inspect %[2]s shows the mounts",
 			d.data, d.name)
 	}
 	if _, err := os.Lstat(filepath.Dir(d.data)); isMissing(err) {
-		o.AddWarning(restore.DataDirCheck,
+		o.AddWarning(hostapi.DataDirCheck,
 			"%s is missing, and will be created: if its disk is only not mounted, mount it first",
 			filepath.Dir(d.data))
 	}
 	if err := c.RefuseFleeting(); err != nil {
-		o.AddProblem(restore.ServiceCheck, "%v", err)
+		o.AddProblem(hostapi.ServiceCheck, "%v", err)
 	}
 	if _, err := os.Lstat(d.guardPath()); err == nil && !d.isInhibited() {
-		o.AddWarning(restore.ServiceCheck,
+		o.AddWarning(hostapi.ServiceCheck,
 			"etcd does not start beside %s, which an unfinished restore has left: a restore removes it",
 			d.guardPath())
 	}
@@ -290,17 +290,17 @@ func (p *memberDirs) isInhibited() bool {
 }
 
 func (d dockerContainer) listeners(ctx context.Context,
-	running []restore.Process) (*restore.Flags, machine.Account, error) {
+	running []hostapi.Process) (*hostapi.Flags, machine.Account, error) {
 	inside, user := d.readProcessFlags(ctx, running)
 	if inside == nil {
-		inside = &restore.Flags{}
+		inside = &hostapi.Flags{}
 	}
 	flags, err := d.translateURLs(ctx, *inside)
 	return flags, user, err
 }
 
 // translateURLs returns a copy of etcd's settings with the URLs at which this machine reaches them.
-func (d dockerContainer) translateURLs(ctx context.Context, f restore.Flags) (*restore.Flags, error) {
+func (d dockerContainer) translateURLs(ctx context.Context, f hostapi.Flags) (*hostapi.Flags, error) {
 	ctx, cancel := d.bound(ctx)
 	defer cancel()
 	c, _, err := d.inspect(ctx)

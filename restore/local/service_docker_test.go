@@ -13,7 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/docker"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/need"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // The starts of a container are forbidden only as long as every etcd ends at guardFile, and leaves the data dir alone.
@@ -30,7 +30,7 @@ func TestGuardFileEndsEtcd(t *testing.T) {
 				}
 				absent := docker.New(func(context.Context, ...string) ([]byte, error) { return nil, exec.ErrNotFound })
 				service := dockerContainer{memberDirs: &memberDirs{data: dir, engine: absent}}
-				if err := service.apply(t.Context(), restore.ActInhibit); err != nil {
+				if err := service.apply(t.Context(), hostapi.ActInhibit); err != nil {
 					t.Fatal(err)
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -47,7 +47,7 @@ func TestGuardFileEndsEtcd(t *testing.T) {
 				if len(found) != len(want) || len(inner) > 0 {
 					t.Errorf("the data dir has %v and %v, want %v", found, inner, want)
 				}
-				err = service.apply(t.Context(), restore.ActAllow)
+				err = service.apply(t.Context(), hostapi.ActAllow)
 				if _, statErr := os.Stat(service.guardPath()); err != nil || !isMissing(statErr) {
 					t.Errorf("starts are not allowed again: %v, %v", err, statErr)
 				}

@@ -14,7 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/kube"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -48,8 +48,8 @@ func (p sharedPod) status(context.Context) (serviceStatus, error) {
 }
 
 // apply prepares the start of a new member.
-func (p sharedPod) apply(_ context.Context, a restore.Action) error {
-	if a != restore.ActStart {
+func (p sharedPod) apply(_ context.Context, a hostapi.Action) error {
+	if a != hostapi.ActStart {
 		return nil
 	}
 	return p.updateScriptFiles(p.KeepsID)
@@ -99,15 +99,15 @@ func (sharedPod) self() machine.Account {
 }
 
 // processes returns etcd if it runs. Its number is that in its container.
-func (p sharedPod) processes() []restore.Process {
+func (p sharedPod) processes() []hostapi.Process {
 	if !p.Runs {
 		return nil
 	}
-	return []restore.Process{{PID: 1, Command: "etcd", How: "runs in its pod"}}
+	return []hostapi.Process{{PID: 1, Command: "etcd", How: "runs in its pod"}}
 }
 
 // listeners returns etcd's settings, with the pod's address in all URLs.
-func (p sharedPod) listeners(ctx context.Context, _ []restore.Process) (*restore.Flags, machine.Account, error) {
+func (p sharedPod) listeners(ctx context.Context, _ []hostapi.Process) (*hostapi.Flags, machine.Account, error) {
 	at := func(urls ...string) (all []string) {
 		for _, raw := range urls {
 			if u, err := url.Parse(raw); err == nil {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -26,8 +26,8 @@ func (s startOnly) status(context.Context) (serviceStatus, error) {
 	return serviceStatus{active: len(servers) > 0}, err
 }
 
-func (s startOnly) apply(ctx context.Context, a restore.Action) error {
-	if a != restore.ActStop {
+func (s startOnly) apply(ctx context.Context, a hostapi.Action) error {
+	if a != hostapi.ActStop {
 		return s.commands.apply(ctx, a)
 	}
 
@@ -46,13 +46,13 @@ func (s startOnly) apply(ctx context.Context, a restore.Action) error {
 // terminate asks a process to end, and waits until it has.
 func (s startOnly) terminate(ctx context.Context, pid int) error {
 	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
-		return s.hostError(restore.HostRunning, "stop it by hand and run the same command again",
+		return s.hostError(hostapi.HostRunning, "stop it by hand and run the same command again",
 			"stop etcd, process %d: %v", pid, err)
 	}
 
 	for begun := time.Now(); machine.IsAlive(pid); {
 		if time.Since(begun) > s.timeout() {
-			return s.hostError(restore.HostRunning, "end it with kill -KILL, and run the same command again",
+			return s.hostError(hostapi.HostRunning, "end it with kill -KILL, and run the same command again",
 				"etcd, process %d, did not end within %s", pid, s.timeout())
 		}
 		if err := timeout.Sleep(ctx, exitPoll); err != nil {
@@ -89,8 +89,8 @@ func (s startOnly) findServers() ([]int, error) {
 	return servers, nil
 }
 
-// findOutputFile returns [restore.State].OutputFile.
-func (p *memberDirs) findOutputFile(running []restore.Process) (path string) {
+// findOutputFile returns [hostapi.State].OutputFile.
+func (p *memberDirs) findOutputFile(running []hostapi.Process) (path string) {
 	if _, isStartOnly := p.service().(startOnly); !isStartOnly || len(running) != 1 {
 		return ""
 	}

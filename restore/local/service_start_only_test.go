@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -37,7 +37,7 @@ func TestStartCommandAlone(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
 			r := newRig(t, dir)
-			r.member.DataDir, r.member.Service = filepath.Join(dir, test.dataDir), restore.Service{Start: "true"}
+			r.member.DataDir, r.member.Service = filepath.Join(dir, test.dataDir), hostapi.Service{Start: "true"}
 			r.old()
 			if err := errors.Join(os.Mkdir(dir+"/other", 0o700),
 				os.WriteFile(dir+"/it's.yml", []byte("data-dir: d\n"), 0o600)); err != nil {
@@ -63,7 +63,7 @@ func TestStartCommandAlone(t *testing.T) {
 			if status, err := p.service().status(t.Context()); err != nil || status.active != test.isMember {
 				t.Errorf("the status is %+v, %v", status, err)
 			}
-			err = p.service().apply(t.Context(), restore.ActStop)
+			err = p.service().apply(t.Context(), hostapi.ActStop)
 			if isAlive := machine.IsAlive(cmd.Process.Pid); err != nil || isAlive == test.isMember {
 				t.Errorf("after the stop, the process is alive: %t, %v", isAlive, err)
 			}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -77,27 +77,27 @@ func kubeletRuns() (bool, error) {
 		}
 		return ""
 	})
-	return slices.ContainsFunc(found, func(p restore.Process) bool {
+	return slices.ContainsFunc(found, func(p hostapi.Process) bool {
 		_, ok := machine.ReadProcess(p.PID, nil)
 		return ok
 	}), err
 }
 
-func (s staticPod) apply(ctx context.Context, a restore.Action) error {
+func (s staticPod) apply(ctx context.Context, a hostapi.Action) error {
 	var err error
 	switch a {
-	case restore.ActInhibit:
+	case hostapi.ActInhibit:
 		err = s.inhibit()
-	case restore.ActStop:
+	case hostapi.ActStop:
 		err = s.stop(ctx)
-	case restore.ActAllow:
+	case hostapi.ActAllow:
 		err = s.allow()
-	case restore.ActStart:
+	case hostapi.ActStart:
 		err = s.start(ctx, s.manifest)
-	case restore.ActResume:
+	case hostapi.ActResume:
 		err = s.resume(ctx)
 	}
-	var known *restore.HostError
+	var known *hostapi.HostError
 	if err != nil && !errors.As(err, &known) {
 		err = fmt.Errorf("%s: %s: %w", s.member.Name, a, err)
 	}
@@ -153,7 +153,7 @@ func (s staticPod) moveAway(manifest string) error {
 	held := s.heldPath(manifest)
 	if isMissing(err) {
 		if _, herr := os.Stat(held); herr != nil && manifest == s.manifest {
-			return s.hostError(restore.HostChanged, "bring it back",
+			return s.hostError(hostapi.HostChanged, "bring it back",
 				"%s is not there, and not held in %s either", manifest,
 				s.state)
 		}
@@ -190,7 +190,7 @@ func (s staticPod) moveBack(manifest string) error {
 	data, err := os.ReadFile(held)
 	if isMissing(err) {
 		if _, err := os.Stat(manifest); isMissing(err) && manifest == s.manifest {
-			return s.hostError(restore.HostChanged, "bring it back, and run the same command again",
+			return s.hostError(hostapi.HostChanged, "bring it back, and run the same command again",
 				"%s is not there, and not held in %s either", manifest, s.state)
 		} else if err != nil && !isMissing(err) {
 			return err
@@ -269,7 +269,7 @@ func (s staticPod) findHalted() (halted []string) {
 			}
 			return ""
 		})
-		isHere := func(p restore.Process) bool { return !machine.HasOtherNamespace(p.PID, "net") }
+		isHere := func(p hostapi.Process) bool { return !machine.HasOtherNamespace(p.PID, "net") }
 		if err == nil && !slices.ContainsFunc(running, isHere) {
 			halted = append(halted, program)
 		}
@@ -289,7 +289,7 @@ func (s staticPod) allow() error {
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(s.manifest); isMissing(err) && (where != restore.PlaceOld || !s.hasMember()) {
+	if _, err := os.Stat(s.manifest); isMissing(err) && (where != hostapi.PlaceOld || !s.hasMember()) {
 		return nil
 	}
 	return s.moveBack(s.manifest)
@@ -339,48 +339,48 @@ func (s staticPod) forecast(context.Context) (o machine.Launch) {
 	p, err := machine.ReadStaticPod(path)
 	switch {
 	case isMissing(err):
-		o.AddProblem(restore.ServiceCheck, "%s is not there: correct service.static_pod of member %s, or bring the manifest "+
+		o.AddProblem(hostapi.ServiceCheck, "%s is not there: correct service.static_pod of member %s, or bring the manifest "+
 			"back; if the pod is to stay stopped, put it at %s, where a restore keeps it", s.manifest, s.member.Name,
 			s.heldPath(s.manifest))
 		return o
 	case err != nil:
-		o.AddProblem(restore.ServiceCheck, "%v", err)
+		o.AddProblem(hostapi.ServiceCheck, "%v", err)
 		return o
 	}
 	clients, err := s.companions()
 	if err != nil {
-		o.AddProblem(restore.ServiceCheck, "%v", err)
+		o.AddProblem(hostapi.ServiceCheck, "%v", err)
 	}
 	for _, m := range clients {
 		if other, err := machine.ReadStaticPod(m); err == nil && s.isCopy(other) {
-			o.AddWarning(restore.ServiceCheck,
+			o.AddWarning(hostapi.ServiceCheck,
 				"%s runs the same etcd as %s, because the kubelet runs every file there: a restore "+
 					"moves it to %s, and does not bring it back", m, s.manifest, s.heldPath(m))
 		}
 	}
 	for _, m := range append(clients, s.manifest) {
 		if info, err := os.Lstat(m); err == nil && !info.Mode().IsRegular() {
-			o.AddProblem(restore.ServiceCheck, "%s is no plain file but %s: a restore could not bring it back as it is; put "+
+			o.AddProblem(hostapi.ServiceCheck, "%s is no plain file but %s: a restore could not bring it back as it is; put "+
 				"the manifest itself there", m, info.Mode().Type())
 		}
 	}
 	for _, dir := range []string{filepath.Dir(s.manifest), filepath.Dir(s.state)} {
 		if err := unix.Access(dir, unix.W_OK|unix.X_OK); err != nil {
-			o.AddProblem(restore.PermissionsCheck, "%s cannot be written to: %v; run requorum as root, or with sudo", dir, err)
+			o.AddProblem(hostapi.PermissionsCheck, "%s cannot be written to: %v; run requorum as root, or with sudo", dir, err)
 		}
 	}
 	if runs, err := kubeletRuns(); err == nil && !runs {
-		o.AddWarning(restore.ServiceCheck,
+		o.AddWarning(hostapi.ServiceCheck,
 			"no kubelet runs here: it must by the time that a restore comes to the step start, and "+
 				"before if the pod still runs: systemctl status kubelet")
 	}
 	c := p.Etcd()
 	if c == nil {
-		o.AddProblem(restore.ServiceCheck, "%s has no container that runs etcd", path)
+		o.AddProblem(hostapi.ServiceCheck, "%s has no container that runs etcd", path)
 		return o
 	}
 	if dir := c.DataDir(); dir != "" && p.HostPath(c, dir) == "" {
-		o.AddProblem(restore.FlagsCheck, "data dir %s of %s is on no hostPath of the pod: what a restore puts on the host "+
+		o.AddProblem(hostapi.FlagsCheck, "data dir %s of %s is on no hostPath of the pod: what a restore puts on the host "+
 			"would not be there", dir, path)
 	}
 	o.AddPod(p, s.manifest, s.configuredPath)

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -45,8 +45,8 @@ func (s staticPod) awaitEnd(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		u.processes = slices.DeleteFunc(u.processes, func(p restore.Process) bool {
-			return slices.ContainsFunc(pods, func(o restore.Process) bool { return o.PID == p.PID })
+		u.processes = slices.DeleteFunc(u.processes, func(p hostapi.Process) bool {
+			return slices.ContainsFunc(pods, func(o hostapi.Process) bool { return o.PID == p.PID })
 		})
 		u.processes = append(u.processes, pods...)
 		waited := time.Since(begun)
@@ -54,7 +54,7 @@ func (s staticPod) awaitEnd(ctx context.Context) error {
 		case u.stopped():
 			return nil
 		case waited > patience:
-			return s.hostError(restore.HostRunning, "end that process, and run the same command again",
+			return s.hostError(hostapi.HostRunning, "end that process, and run the same command again",
 				"%s after its manifest was moved away: %s", patience, u)
 		}
 		for _, p := range u.processes {
@@ -70,7 +70,7 @@ func (s staticPod) awaitEnd(ctx context.Context) error {
 }
 
 // stopSignal returns the signal for a process of the pods or a user of the data dir, or 0. Only etcd has data to save.
-func (s staticPod) stopSignal(p restore.Process, pods []restore.Process, waited time.Duration) syscall.Signal {
+func (s staticPod) stopSignal(p hostapi.Process, pods []hostapi.Process, waited time.Duration) syscall.Signal {
 	etcd, grace := machine.IsEtcd(p.Command), etcdGrace
 	if s.mayKill {
 		grace = kubeletNotice + killGrace
@@ -86,7 +86,7 @@ func (s staticPod) stopSignal(p restore.Process, pods []restore.Process, waited 
 
 // heldProcesses returns the processes of the held manifests. An etcd must also have one of the member's ports, because
 // two servers with their settings in the environment have the same command line.
-func (s staticPod) heldProcesses(ports []restore.Port) ([]restore.Process, error) {
+func (s staticPod) heldProcesses(ports []hostapi.Port) ([]hostapi.Process, error) {
 	held, err := s.heldCompanions()
 	if err != nil {
 		return nil, err
@@ -96,15 +96,15 @@ func (s staticPod) heldProcesses(ports []restore.Port) ([]restore.Process, error
 		pods = append(pods, p)
 	}
 	found, err := findPods(pods...)
-	return slices.DeleteFunc(found, func(p restore.Process) bool {
-		hasPort := slices.ContainsFunc(ports, func(port restore.Port) bool { return port.PID == p.PID })
+	return slices.DeleteFunc(found, func(p hostapi.Process) bool {
+		hasPort := slices.ContainsFunc(ports, func(port hostapi.Port) bool { return port.PID == p.PID })
 		return machine.IsEtcd(p.Command) && !hasPort
 	}), err
 }
 
 // findPods returns the first containers of pods in the host's network. A cluster inside containers, such as one of
 // kind, can have the same command lines.
-func findPods(pods ...machine.StaticPod) ([]restore.Process, error) {
+func findPods(pods ...machine.StaticPod) ([]hostapi.Process, error) {
 	found, err := machine.FindPrograms(func(argv []string) string {
 		for _, p := range pods {
 			if p.IsFirstContainer(argv) {
@@ -113,7 +113,7 @@ func findPods(pods ...machine.StaticPod) ([]restore.Process, error) {
 		}
 		return ""
 	})
-	return slices.DeleteFunc(found, func(p restore.Process) bool { return machine.HasOtherNamespace(p.PID, "net") }), err
+	return slices.DeleteFunc(found, func(p hostapi.Process) bool { return machine.HasOtherNamespace(p.PID, "net") }), err
 }
 
 // start moves manifests back, and makes the kubelet start their pods.

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest/need"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -85,7 +85,7 @@ func newPods(t *testing.T) (*rig, string, map[string]string) {
 	fakeProgram(t, "systemctl", "exit 1")
 	startSleep(t, []string{"kubelet", "600"})
 	port := l.Addr().(*net.TCPAddr).Port
-	r.member.Service = restore.Service{StaticPod: filepath.Join(dir, "etcd.yaml")}
+	r.member.Service = hostapi.Service{StaticPod: filepath.Join(dir, "etcd.yaml")}
 	files := map[string]string{"etcd.yaml": etcdManifest, "other.yaml": clientManifest("nginx", 80),
 		"kube-proxy.txt": "no manifest", ".kube-apiserver.yaml": clientManifest("kube-apiserver", port)}
 	for _, name := range companions {
@@ -145,20 +145,20 @@ func TestManifestsMove(t *testing.T) {
 		if s := r.state(); !s.Active {
 			t.Error("a pod whose manifest is in place counts as stopped")
 		}
-		r.must(restore.ActLock)
+		r.must(hostapi.ActLock)
 		if err := r.stage(plain); err != nil {
 			t.Fatal(err)
 		}
-		r.must(restore.ActInhibit, restore.ActInhibit, restore.ActStop, restore.ActStop)
+		r.must(hostapi.ActInhibit, hostapi.ActInhibit, hostapi.ActStop, hostapi.ActStop)
 		expect(t, "stopped", dir, files, all...)
-		r.must(restore.ActExchange, restore.ActAllow, restore.ActAllow)
+		r.must(hostapi.ActExchange, hostapi.ActAllow, hostapi.ActAllow)
 		expect(t, "allowed", dir, files, all...) // the new member waits for its start
-		r.must(restore.ActStart, restore.ActStart)
+		r.must(hostapi.ActStart, hostapi.ActStart)
 		expect(t, "started", dir, files, clients...)
 		if s := r.state(); !s.Opened() {
 			t.Error("the manifest came back before the intent to start was written down")
 		}
-		r.must(restore.ActResume, restore.ActResume, restore.ActUnlock)
+		r.must(hostapi.ActResume, hostapi.ActResume, hostapi.ActUnlock)
 		expect(t, "resumed", dir, files)
 	})
 	t.Run("rollback to nothing", func(t *testing.T) {
@@ -167,12 +167,12 @@ func TestManifestsMove(t *testing.T) {
 		if err := os.RemoveAll(r.member.DataDir); err != nil {
 			t.Fatal(err)
 		}
-		r.must(restore.ActLock)
+		r.must(hostapi.ActLock)
 		if err := r.stage(plain); err != nil {
 			t.Fatal(err)
 		}
-		r.must(restore.ActInhibit, restore.ActStop, restore.ActExchange, restore.ActRevert, restore.ActDiscard,
-			restore.ActAllow, restore.ActResume)
+		r.must(hostapi.ActInhibit, hostapi.ActStop, hostapi.ActExchange, hostapi.ActRevert, hostapi.ActDiscard,
+			hostapi.ActAllow, hostapi.ActResume)
 		expect(t, "rolled back", dir, files, "etcd.yaml") // the kubelet would begin an empty member
 		if s := r.state(); s.Journal.Here.WasRunning {
 			t.Error("a pod that never had a database counts as having run")
@@ -180,20 +180,20 @@ func TestManifestsMove(t *testing.T) {
 		if err := r.stage(plain); err != nil {
 			t.Fatal(err)
 		}
-		r.must(restore.ActInhibit, restore.ActStop, restore.ActExchange, restore.ActAllow, restore.ActStart,
-			restore.ActResume)
+		r.must(hostapi.ActInhibit, hostapi.ActStop, hostapi.ActExchange, hostapi.ActAllow, hostapi.ActStart,
+			hostapi.ActResume)
 		expect(t, "restored after all", dir, files)
 	})
 	t.Run("rollback", func(t *testing.T) {
 		r, dir, files := newPods(t)
-		r.must(restore.ActLock)
+		r.must(hostapi.ActLock)
 		if err := r.stage(plain); err != nil {
 			t.Fatal(err)
 		}
-		r.must(restore.ActInhibit, restore.ActStop, restore.ActExchange, restore.ActRevert, restore.ActDiscard,
-			restore.ActAllow)
+		r.must(hostapi.ActInhibit, hostapi.ActStop, hostapi.ActExchange, hostapi.ActRevert, hostapi.ActDiscard,
+			hostapi.ActAllow)
 		expect(t, "allowed", dir, files, clients...) // whether or not it ran before
-		r.must(restore.ActResume, restore.ActUnlock)
+		r.must(hostapi.ActResume, hostapi.ActUnlock)
 		expect(t, "rolled back", dir, files)
 	})
 }
@@ -211,23 +211,23 @@ func TestCopyOfManifest(t *testing.T) {
 		t.Fatal(err)
 	}
 	problems := staticPod{p, r.member.Service.StaticPod}.forecast(t.Context()).Problems
-	if !slices.ContainsFunc(problems, func(p restore.Problem) bool {
+	if !slices.ContainsFunc(problems, func(p hostapi.Problem) bool {
 		return p.Warn && strings.Contains(p.Detail, "etcd.yaml.bak runs the same etcd") &&
 			strings.Contains(p.Detail, r.pod().heldPath("etcd.yaml.bak"))
 	}) {
 		t.Errorf("nobody is warned of the copy: %+v", problems)
 	}
-	r.must(restore.ActLock)
+	r.must(hostapi.ActLock)
 	if err := r.stage(plain); err != nil {
 		t.Fatal(err)
 	}
-	r.must(restore.ActInhibit, restore.ActStop, restore.ActExchange, restore.ActAllow)
+	r.must(hostapi.ActInhibit, hostapi.ActStop, hostapi.ActExchange, hostapi.ActAllow)
 	clients := []string{"etcd.yaml.bak", "kube-apiserver.yaml", "kube-controller-manager.yaml", "kube-scheduler.yaml"}
 	expect(t, "stopped", dir, files, append(clients, "etcd.yaml")...)
 	r.useDatabase()
-	r.must(restore.ActStart)
+	r.must(hostapi.ActStart)
 	expect(t, "started", dir, files, clients...)
-	r.must(restore.ActResume)
+	r.must(hostapi.ActResume)
 	expect(t, "resumed", dir, files, "etcd.yaml.bak")
 	if kept, err := os.ReadFile(r.pod().heldPath("etcd.yaml.bak")); string(kept) != files["etcd.yaml.bak"] {
 		t.Errorf("the copy is lost: %v", err)
@@ -245,7 +245,7 @@ func TestHaltedPrograms(t *testing.T) {
 	}
 	expectHalted("before the stop")
 
-	r.must(restore.ActLock, restore.ActInhibit, restore.ActStop)
+	r.must(hostapi.ActLock, hostapi.ActInhibit, hostapi.ActStop)
 	expectHalted("after the stop", companions...)
 
 	runAs(t, t.TempDir(), "kube-controller-manager")
@@ -323,7 +323,7 @@ func TestPodsEndWithoutKubelet(t *testing.T) {
 	if err := syscall.Kill(server, syscall.SIGSTOP); err != nil { // it hangs
 		t.Fatal(err)
 	}
-	r.must(restore.ActLock, restore.ActInhibit, restore.ActStop)
+	r.must(hostapi.ActLock, hostapi.ActInhibit, hostapi.ActStop)
 	if machine.IsAlive(etcd) || machine.IsAlive(server) || !machine.IsAlive(other) {
 		t.Errorf("alive: etcd %v, the API server %v, another etcd %v",
 			machine.IsAlive(etcd), machine.IsAlive(server), machine.IsAlive(other))
@@ -345,7 +345,7 @@ func TestSignalsOfPodStop(t *testing.T) {
 		{"etcd", false, time.Minute, syscall.SIGKILL},
 	} {
 		s := staticPod{memberDirs: &memberDirs{mayKill: test.mayKill}}
-		if got := s.stopSignal(restore.Process{PID: os.Getpid(), Command: test.program}, nil, test.waited); got != test.want {
+		if got := s.stopSignal(hostapi.Process{PID: os.Getpid(), Command: test.program}, nil, test.waited); got != test.want {
 			t.Errorf("%+v: got signal %d", test, got)
 		}
 	}
@@ -354,14 +354,14 @@ func TestSignalsOfPodStop(t *testing.T) {
 func TestRollbackOfInterruptedPodStop(t *testing.T) {
 	r, dir, files := newPods(t)
 	etcd := r.useDatabase()
-	r.must(restore.ActLock, restore.ActInhibit)
+	r.must(hostapi.ActLock, hostapi.ActInhibit)
 	if err := r.pod().noteStopping(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if err := etcd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	r.must(restore.ActAllow, restore.ActStart, restore.ActResume)
+	r.must(hostapi.ActAllow, hostapi.ActStart, hostapi.ActResume)
 	expect(t, "rolled back", dir, files)
 }
 
@@ -394,7 +394,7 @@ func TestKubeletIsRestartedAtOnceAfterACrash(t *testing.T) {
 	r, _, _ := newPods(t)
 	restarts := filepath.Join(t.TempDir(), "restarts")
 	fakeProgram(t, "systemctl", `case "$*" in *"restart kubelet") echo >>`+restarts+";; esac")
-	r.must(restore.ActLock, restore.ActInhibit)
+	r.must(hostapi.ActLock, hostapi.ActInhibit)
 	held, err := r.pod().heldCompanions()
 	if err != nil {
 		t.Fatal(err)
@@ -443,7 +443,7 @@ func TestPodExits(t *testing.T) {
 // A move that was cut off anywhere is completed, and a manifest that someone else writes meanwhile is not overwritten.
 func TestManifestsAreNotLost(t *testing.T) {
 	r, dir, files := newPods(t)
-	r.must(restore.ActLock)
+	r.must(hostapi.ActLock)
 	p, err := newMemberDirs(r.member, r.run)
 	if err != nil {
 		t.Fatal(err)
@@ -453,7 +453,7 @@ func TestManifestsAreNotLost(t *testing.T) {
 	if err := os.WriteFile(s.heldPath(s.manifest), []byte(etcdManifest), 0o640); err != nil {
 		t.Fatal(err)
 	}
-	r.must(restore.ActInhibit)
+	r.must(hostapi.ActInhibit)
 	if _, err := os.Stat(s.manifest); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the manifest is still in place: %v", err)
 	}
@@ -467,18 +467,18 @@ func TestManifestsAreNotLost(t *testing.T) {
 	if err := r.stage(plain); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.apply(restore.ActExchange); err == nil {
+	if err := r.apply(hostapi.ActExchange); err == nil {
 		t.Error("exchanged although somebody put the manifest back")
 	}
-	r.must(restore.ActAllow, restore.ActResume)
+	r.must(hostapi.ActAllow, hostapi.ActResume)
 	expect(t, "put back by somebody", dir, files)
 
-	r.must(restore.ActInhibit)
+	r.must(hostapi.ActInhibit)
 	changed := strings.Replace(etcdManifest, "3.5.15", "3.5.16", 1)
 	if err := os.WriteFile(s.manifest, []byte(changed), 0o640); err != nil {
 		t.Fatal(err)
 	}
-	r.must(restore.ActInhibit, restore.ActAllow, restore.ActResume)
+	r.must(hostapi.ActInhibit, hostapi.ActAllow, hostapi.ActResume)
 	files["etcd.yaml"] = changed
 	expect(t, "changed meanwhile", dir, files)
 	if old, err := os.ReadFile(s.heldPath(s.manifest) + replacedSuffix); err != nil || string(old) != etcdManifest {
@@ -488,7 +488,7 @@ func TestManifestsAreNotLost(t *testing.T) {
 	if err := os.Remove(s.manifest); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.apply(restore.ActInhibit); err == nil {
+	if err := r.apply(hostapi.ActInhibit); err == nil {
 		t.Error("a manifest that is nowhere is no problem")
 	}
 	if err := os.Symlink(s.heldPath("kube-scheduler.yaml"), filepath.Join(dir, "again.yaml")); err != nil {
@@ -498,7 +498,7 @@ func TestManifestsAreNotLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	if o := s.forecast(t.Context()); !slices.ContainsFunc(o.Problems,
-		func(p restore.Problem) bool { return strings.Contains(p.Detail, "again.yaml is no plain file") }) {
+		func(p hostapi.Problem) bool { return strings.Contains(p.Detail, "again.yaml is no plain file") }) {
 		t.Errorf("problems %+v", o.Problems)
 	}
 	if err := os.Remove(s.manifest); err != nil {
@@ -520,9 +520,9 @@ func TestManifestSettings(t *testing.T) {
 		}
 	}
 	write(etcdManifest)
-	s := staticPod{&memberDirs{member: restore.Member{Name: "cp1", DataDir: "/data/etcd"}}, file}
+	s := staticPod{&memberDirs{member: hostapi.Member{Name: "cp1", DataDir: "/data/etcd"}}, file}
 	o := s.forecast(t.Context())
-	want := restore.Flags{From: "manifest " + file, Name: "cp1", DataDir: "/data/etcd", WALDir: "/data/etcd/wal",
+	want := hostapi.Flags{From: "manifest " + file, Name: "cp1", DataDir: "/data/etcd", WALDir: "/data/etcd/wal",
 		Complete: true, CorruptCheck: true, WithoutV2: true,
 		ListenClient:    []string{"https://127.0.0.1:2379", "https://10.0.0.1:2379"},
 		AdvertiseClient: []string{"https://10.0.0.1:2379"},
@@ -541,7 +541,7 @@ func TestManifestSettings(t *testing.T) {
 	} {
 		write(strings.Replace(etcdManifest, c.from, c.to, 1))
 		o := s.forecast(t.Context())
-		if c.problem != "" && !slices.ContainsFunc(o.Problems, func(p restore.Problem) bool {
+		if c.problem != "" && !slices.ContainsFunc(o.Problems, func(p hostapi.Problem) bool {
 			return !p.Warn &&
 				strings.Contains(p.Detail, c.problem)
 		}) {

@@ -17,7 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -60,12 +60,12 @@ func (s systemd) status(ctx context.Context) (serviceStatus, error) {
 	}
 	state := p.Get("ActiveState")
 	if state == "" {
-		return serviceStatus{}, s.hostError(restore.HostCommand, "see whether systemctl status works by hand",
+		return serviceStatus{}, s.hostError(hostapi.HostCommand, "see whether systemctl status works by hand",
 			"systemctl does not tell the state of %s", s.unit)
 	}
 	found := serviceStatus{active: p.IsUp(), output: fmt.Sprintf("%s is %s (%s)", s.unit, state, p.Get("SubState")),
 		exits: countExits(p), waits: p.IsRestarting(), inactive: p.Since("InactiveEnterTimestampMonotonic")}
-	if found.exits >= restore.EndsAgain {
+	if found.exits >= hostapi.EndsAgain {
 		found.output += fmt.Sprintf(", and has ended %d times since it was started", found.exits)
 	}
 	file := dropIn(p)
@@ -97,15 +97,15 @@ func isDropInLoaded(p machine.UnitProperties) bool {
 	return slices.Contains(strings.Fields(p.Get("DropInPaths")), dropIn(p))
 }
 
-func (s systemd) apply(ctx context.Context, a restore.Action) error {
+func (s systemd) apply(ctx context.Context, a hostapi.Action) error {
 	switch a {
-	case restore.ActInhibit:
+	case hostapi.ActInhibit:
 		return s.inhibit(ctx)
-	case restore.ActStop:
+	case hostapi.ActStop:
 		return s.stop(ctx)
-	case restore.ActAllow:
+	case hostapi.ActAllow:
 		return s.allow(ctx)
-	case restore.ActStart:
+	case hostapi.ActStart:
 		return s.start(ctx)
 	}
 	return nil
@@ -119,7 +119,7 @@ func (s systemd) inhibit(ctx context.Context) error {
 		return err
 	}
 	if load := p.Get("LoadState"); load != "loaded" {
-		return s.hostError(restore.HostCommand, "see systemctl status "+s.unit, "unit %s is %s", s.unit, load)
+		return s.hostError(hostapi.HostCommand, "see systemctl status "+s.unit, "unit %s is %s", s.unit, load)
 	}
 	file, isCurrent := dropIn(p), isDropInLoaded(p)
 	if _, err := os.Stat(file); isMissing(err) {
@@ -149,7 +149,7 @@ func (s systemd) inhibit(ctx context.Context) error {
 		return err
 	}
 	if !isDropInLoaded(p) {
-		return s.hostError(restore.HostCommand, "see systemctl cat "+s.unit,
+		return s.hostError(hostapi.HostCommand, "see systemctl cat "+s.unit,
 			"systemd does not read %s after a daemon-reload: starts of %s cannot be forbidden", file, s.unit)
 	}
 	return nil
@@ -246,7 +246,7 @@ func (s systemd) killAfterGrace(ctx context.Context) {
 }
 
 // start starts the unit and waits until it is ready or has run for a while: without a quorum etcd is never ready. If
-// etcd ends and systemd restarts it, it has [restore.EndsAgain] attempts. Outside of a run, the caller watches etcd.
+// etcd ends and systemd restarts it, it has [hostapi.EndsAgain] attempts. Outside of a run, the caller watches etcd.
 func (s systemd) start(ctx context.Context) error {
 	if err := s.chownStateDirectory(ctx); err != nil {
 		return err
@@ -271,7 +271,7 @@ func (s systemd) start(ctx context.Context) error {
 			return nil
 		case state == "activating" && p.Get("MainPID") != "0" && !p.IsRestarting() && took > patience:
 			return nil
-		case p.IsRestarting() && countExits(p) >= restore.EndsAgain:
+		case p.IsRestarting() && countExits(p) >= hostapi.EndsAgain:
 			return s.startError(ctx, fmt.Sprintf("it has ended %d times (%s), exit code %s", countExits(p),
 				p.Get("Result"),
 				p.Get("ExecMainStatus")))
@@ -328,7 +328,7 @@ func (s systemd) readyTimeout() time.Duration {
 
 // startError returns why the unit did not start, with etcd's last words.
 func (s systemd) startError(ctx context.Context, why string) error {
-	return s.hostError(restore.HostCommand, "see journalctl -u "+s.unit, "unit %s did not start: %s%s", s.unit, why,
+	return s.hostError(hostapi.HostCommand, "see journalctl -u "+s.unit, "unit %s did not start: %s%s", s.unit, why,
 		quoteEnd(s.findLastRun(ctx).End()))
 }
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest/need"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -31,7 +31,7 @@ func show(t *testing.T, text string) {
 // newUnit returns the service of a member that has no data yet.
 func newUnit(t *testing.T, name string) systemd {
 	t.Helper()
-	p, err := newMemberDirs(restore.Member{Name: "etcd1", DataDir: t.TempDir()}, "")
+	p, err := newMemberDirs(hostapi.Member{Name: "etcd1", DataDir: t.TempDir()}, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,9 +57,9 @@ func TestUnitStates(t *testing.T) {
 	}
 	for name, text := range map[string]string{"nothing": "", "no state": "Id=etcd.service\n"} {
 		show(t, text)
-		var h *restore.HostError
+		var h *hostapi.HostError
 		if _, err := newUnit(t, "etcd").status(t.Context()); !errors.As(err, &h) ||
-			h.Code != restore.HostCommand {
+			h.Code != hostapi.HostCommand {
 			t.Errorf("a systemctl that says %s counts as an answer: %v", name, err)
 		}
 	}
@@ -89,7 +89,7 @@ func TestUnitEndsAgain(t *testing.T) {
 		if err != nil || s.exits != c.exits || s.waits != c.waits || !s.active {
 			t.Errorf("%q: %+v, %v", c.text, s, err)
 		}
-		if told := strings.Contains(s.output, "has ended"); told != (c.exits >= restore.EndsAgain) {
+		if told := strings.Contains(s.output, "has ended"); told != (c.exits >= hostapi.EndsAgain) {
 			t.Errorf("%q: %s", c.text, s.output)
 		}
 	}
@@ -109,12 +109,12 @@ func TestLearnerNeedNotBeReady(t *testing.T) {
 	show(t, "ActiveState=activating\nSubState=start\nMainPID=17\n")
 	fakeJournal(t, "")
 	p := &memberDirs{run: "r1", state: t.TempDir(),
-		member: restore.Member{Name: "etcd1", Service: restore.Service{Systemd: "etcd", Timeout: startTimeout / 2}}}
-	plan := restore.Plan{Replace: &restore.Replace{Member: "etcd1"}}
-	if err := p.writeJournal(&restore.Journal{Run: p.run, Plan: plan}); err != nil {
+		member: hostapi.Member{Name: "etcd1", Service: hostapi.Service{Systemd: "etcd", Timeout: startTimeout / 2}}}
+	plan := hostapi.SavedPlan{Replace: &struct{}{}}
+	if err := p.writeJournal(&hostapi.Journal{Run: p.run, Plan: plan}); err != nil {
 		t.Fatal(err)
 	}
-	if err := p.at("etcd").apply(t.Context(), restore.ActStart); err != nil {
+	if err := p.at("etcd").apply(t.Context(), hostapi.ActStart); err != nil {
 		t.Error(err)
 	}
 }
@@ -140,13 +140,13 @@ func TestUnitStarts(t *testing.T) {
 	} {
 		show(t, c.text)
 		fakeJournal(t, `{"MESSAGE":"panic: member has no quorum","_PID":"17"}`)
-		p := &memberDirs{run: "r1", member: restore.Member{Name: "etcd1", Service: restore.Service{Systemd: "etcd"}}}
+		p := &memberDirs{run: "r1", member: hostapi.Member{Name: "etcd1", Service: hostapi.Service{Systemd: "etcd"}}}
 		if strings.HasPrefix(c.says, "after 2s") {
 			p.member.Service.Timeout = 2 * time.Second
 		}
 		err := eventually(func() error {
-			err := p.at("etcd").apply(t.Context(), restore.ActStart)
-			var h *restore.HostError
+			err := p.at("etcd").apply(t.Context(), hostapi.ActStart)
+			var h *hostapi.HostError
 			switch {
 			case c.says == "":
 				return err
@@ -177,7 +177,7 @@ func TestUnitStops(t *testing.T) {
 		}
 		t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 		if err := eventually(func() error {
-			return newUnit(t, "etcd").apply(t.Context(), restore.ActStop)
+			return newUnit(t, "etcd").apply(t.Context(), hostapi.ActStop)
 		}); err != nil {
 			t.Errorf("%s: %v", c.state, err)
 		}
@@ -199,7 +199,7 @@ func TestUnitIsReloaded(t *testing.T) {
 		}
 		t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 		if err := eventually(func() error {
-			return newUnit(t, "none").apply(t.Context(), restore.ActAllow)
+			return newUnit(t, "none").apply(t.Context(), hostapi.ActAllow)
 		}); err != nil {
 			t.Fatal(err)
 		}
@@ -235,7 +235,7 @@ func TestStateDirectoryOfANewMachine(t *testing.T) {
 	}
 
 	show(t, "ActiveState=active\nStateDirectory=other etcd\n")
-	p, err := newMemberDirs(restore.Member{Name: "etcd1", DataDir: data}, "")
+	p, err := newMemberDirs(hostapi.Member{Name: "etcd1", DataDir: data}, "")
 	if err == nil {
 		err = p.at("etcd").start(t.Context())
 	}

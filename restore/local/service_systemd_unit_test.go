@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A script can ignore its arguments, and would start an empty cluster if it were asked for its version.
@@ -19,9 +19,9 @@ func TestScriptOfUnitIsNotRun(t *testing.T) {
 		}
 		show(t, "Id=etcd.service\nLoadState=loaded\nActiveState=inactive\n"+
 			"ExecStart={ path="+script+" ; argv[]="+script+" ; ignore_errors=no }\n")
-		member := restore.Member{Name: "a", DataDir: filepath.Join(dir, "data"), PeerURL: "http://127.0.0.1:1",
-			ClientURL: "http://127.0.0.1:2", Service: restore.Service{Systemd: "etcd"}}
-		state, err := New(Options{}).Inspect(t.Context(), restore.InspectRequest{Member: member, Deep: true})
+		member := hostapi.Member{Name: "a", DataDir: filepath.Join(dir, "data"), PeerURL: "http://127.0.0.1:1",
+			ClientURL: "http://127.0.0.1:2", Service: hostapi.Service{Systemd: "etcd"}}
+		state, err := New(Options{}).Inspect(t.Context(), hostapi.InspectRequest{Member: member, Deep: true})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/need"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -74,7 +74,7 @@ func TestSettingsAgreeWithEtcd(t *testing.T) {
 				server := etcdtest.NewProgram(t, log)
 				server.Start(t, "sh", "-c", start)
 				member, started := awaitMember(t, server, client)
-				if started == slices.ContainsFunc(forecast.Problems, func(p restore.Problem) bool { return !p.Warn }) {
+				if started == slices.ContainsFunc(forecast.Problems, func(p hostapi.Problem) bool { return !p.Warn }) {
 					t.Fatalf("etcd has started: %t; problems: %v", started, forecast.Problems)
 				}
 				if !started {
@@ -124,7 +124,7 @@ func TestStartCommandsWithShell(t *testing.T) {
 		"set -a; . @/on.env; @/etcd --data-dir /d":                         "refused",
 		"sh -c '@/etcd --force-new-cluster'":                               "refused",
 	} {
-		m := restore.Member{Name: "a", DataDir: "/d", Service: restore.Service{Start: strings.ReplaceAll(start, "@", dir)}}
+		m := hostapi.Member{Name: "a", DataDir: "/d", Service: hostapi.Service{Start: strings.ReplaceAll(start, "@", dir)}}
 		o, got := commands{&memberDirs{member: m}}.forecast(t.Context()), "refused"
 		if len(o.Problems) == 0 {
 			got = fmt.Sprint(o.Flags.DataDir, " ", o.Flags.Name, ", complete: ", o.Flags.Complete)

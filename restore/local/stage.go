@@ -17,12 +17,12 @@ import (
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
-// Stage implements [restore.Host].
-func (h *Host) Stage(ctx context.Context, req restore.StageRequest, db io.Reader) error {
+// Stage implements [hostapi.Host].
+func (h *Host) Stage(ctx context.Context, req hostapi.StageRequest, db io.Reader) error {
 	p, err := h.openDirs(req.Member, req.Run)
 	if err != nil {
 		return err
@@ -35,7 +35,7 @@ func (h *Host) Stage(ctx context.Context, req restore.StageRequest, db io.Reader
 	})
 }
 
-func (h *Host) stage(ctx context.Context, p *memberDirs, req restore.StageRequest, db io.Reader) error {
+func (h *Host) stage(ctx context.Context, p *memberDirs, req hostapi.StageRequest, db io.Reader) error {
 	j, err := p.ownJournal()
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (h *Host) stage(ctx context.Context, p *memberDirs, req restore.StageReques
 		}
 	}
 	if !j.Here.SwapBegun.IsZero() {
-		return p.hostError(restore.HostChanged, "", "stage: the exchange has begun already")
+		return p.hostError(hostapi.HostChanged, "", "stage: the exchange has begun already")
 	}
 	j.Here.Staged, j.Here.StageBegun = nil, h.now().UTC()
 	if err := p.writeJournal(j); err != nil {
@@ -67,7 +67,7 @@ func (h *Host) stage(ctx context.Context, p *memberDirs, req restore.StageReques
 }
 
 // buildUnits builds the staged units and records them in here.
-func (p *memberDirs) buildUnits(ctx context.Context, req restore.StageRequest, db io.Reader, here *restore.Here) error {
+func (p *memberDirs) buildUnits(ctx context.Context, req hostapi.StageRequest, db io.Reader, here *hostapi.Here) error {
 	if d, ok := p.service().(dirMaker); ok {
 		if err := d.makeDataDir(ctx); err != nil {
 			return err
@@ -115,7 +115,7 @@ func (p *memberDirs) buildUnits(ctx context.Context, req restore.StageRequest, d
 }
 
 // buildJoining builds the data dir of a member that a running cluster has added.
-func buildJoining(dir dbfile.MemberDir, who restore.Join) error {
+func buildJoining(dir dbfile.MemberDir, who hostapi.Join) error {
 	ids := [2]uint64{}
 	for i, text := range []string{who.ClusterID, who.MemberID} {
 		var err error
@@ -129,7 +129,7 @@ func buildJoining(dir dbfile.MemberDir, who restore.Join) error {
 // writeDatabase builds the data dir and makes sure that its database is the announced one. The kernel copies a local
 // file, of which only the size is compared.
 func (p *memberDirs) writeDatabase(ctx context.Context, dir dbfile.MemberDir, db io.Reader,
-	req restore.StageRequest) error {
+	req hostapi.StageRequest) error {
 	if req.Join != nil {
 		return buildJoining(dir, *req.Join)
 	}
@@ -146,13 +146,13 @@ func (p *memberDirs) writeDatabase(ctx context.Context, dir dbfile.MemberDir, db
 		}
 		return dbfile.Stage(ctx, dir, f)
 	}
-	if t, ok := db.(restore.Transfer); ok {
+	if t, ok := db.(hostapi.Transfer); ok {
 		if err := receive(ctx, p.partialDB(), t, req); err != nil {
 			return err
 		}
 		return dbfile.StageMoved(dir, p.partialDB())
 	}
-	sum := restore.NewChecksum()
+	sum := hostapi.NewChecksum()
 	count := &counter{r: io.TeeReader(db, sum)}
 	if err := dbfile.Stage(ctx, dir, count); err != nil {
 		return err
@@ -180,7 +180,7 @@ func (p *memberDirs) moveDatabase(dir dbfile.MemberDir, path string) (moved bool
 }
 
 // recordStaged records the staged units.
-func (p *memberDirs) recordStaged(req restore.StageRequest, units []restore.Unit, here *restore.Here) error {
+func (p *memberDirs) recordStaged(req hostapi.StageRequest, units []hostapi.Unit, here *hostapi.Here) error {
 	var roots []string
 	for i := range units {
 		id, err := identify(units[i].Staged)
@@ -198,7 +198,7 @@ func (p *memberDirs) recordStaged(req restore.StageRequest, units []restore.Unit
 		return err
 	}
 	here.Units = units
-	here.Staged = &restore.Staged{Checksum: req.Checksum, Boot: machine.BootID(), Files: files}
+	here.Staged = &hostapi.Staged{Checksum: req.Checksum, Boot: machine.BootID(), Files: files}
 	if req.Join == nil {
 		if here.Staged.DB, err = filepath.Rel(units[0].Staged, p.dbPath(units[0].Staged)); err != nil {
 			return err
@@ -262,8 +262,8 @@ func (p *memberDirs) discard() error {
 	}
 	if where, detail, err := judgePlace(j.Here); err != nil {
 		return err
-	} else if where != restore.PlaceOld {
-		return p.hostError(restore.HostChanged, "", "discard what is staged: the place is %s; %s", where, detail)
+	} else if where != hostapi.PlaceOld {
+		return p.hostError(hostapi.HostChanged, "", "discard what is staged: the place is %s; %s", where, detail)
 	}
 	j.Here.Staged = nil
 	if err := p.writeJournal(j); err != nil {
@@ -276,14 +276,14 @@ func (p *memberDirs) discard() error {
 }
 
 // discardUnits removes staged and incomplete dirs, never an old dir with a staged name.
-func (p *memberDirs) discardUnits(here restore.Here) error {
+func (p *memberDirs) discardUnits(here hostapi.Here) error {
 	for i, u := range p.units() {
 		id, err := identify(u.Staged)
 		if err != nil {
 			return fmt.Errorf("%s: %w", p.member.Name, err)
 		}
 		if id != "" && i < len(here.Units) && id == here.Units[i].Old {
-			return p.hostError(restore.HostChanged, "", "%s is the directory that was there before the run; it is "+
+			return p.hostError(hostapi.HostChanged, "", "%s is the directory that was there before the run; it is "+
 				"not removed",
 				u.Staged)
 		}
@@ -296,8 +296,8 @@ func (p *memberDirs) discardUnits(here restore.Here) error {
 	return nil
 }
 
-// Fetch implements [restore.Host].
-func (h *Host) Fetch(ctx context.Context, req restore.FetchRequest, w io.Writer) error {
+// Fetch implements [hostapi.Host].
+func (h *Host) Fetch(ctx context.Context, req hostapi.FetchRequest, w io.Writer) error {
 	p, err := h.openDirs(req.Member, req.Before)
 	if err != nil {
 		return err
@@ -323,12 +323,12 @@ func (h *Host) Fetch(ctx context.Context, req restore.FetchRequest, w io.Writer)
 	}
 	defer unlock()
 	if !free && !req.Running {
-		return p.hostError(restore.HostRunning, "stop it first", "a process uses %s", path)
+		return p.hostError(hostapi.HostRunning, "stop it first", "a process uses %s", path)
 	}
 	if !free {
 		return p.copyIdle(ctx, f, w)
 	}
-	if _, err := io.Copy(w, reader{ctx, f}); err != nil {
+	if _, err := io.Copy(w, disk.NewContextReader(ctx, f)); err != nil {
 		return fmt.Errorf("%s: read %s: %w", p.member.Name, path, err)
 	}
 	return nil
@@ -353,17 +353,4 @@ func (c *counter) Read(p []byte) (int, error) {
 	n, err := c.r.Read(p)
 	c.n += int64(n)
 	return n, err
-}
-
-// reader ends with its context.
-type reader struct {
-	ctx context.Context
-	r   io.Reader
-}
-
-func (r reader) Read(p []byte) (int, error) {
-	if err := context.Cause(r.ctx); err != nil {
-		return 0, err
-	}
-	return r.r.Read(p)
 }

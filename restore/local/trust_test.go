@@ -20,7 +20,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/need"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -129,14 +129,14 @@ func (m testHost) start(uid int, env []string, program string, args ...string) i
 }
 
 // inspect returns the state of a member with the data dir "data", and who has run the stand-in for its version.
-func (m testHost) inspect(service restore.Service) (s restore.State, ranAs string) {
+func (m testHost) inspect(service hostapi.Service) (s hostapi.State, ranAs string) {
 	m.t.Helper()
 	m.t.Setenv("SECRET", " with root's environment")
 	r := newRig(m.t, m.dir)
-	if service != (restore.Service{}) {
+	if service != (hostapi.Service{}) {
 		r.member.Service = service
 	}
-	s, err := r.h.Inspect(m.t.Context(), restore.InspectRequest{Member: r.member, Deep: true})
+	s, err := r.h.Inspect(m.t.Context(), hostapi.InspectRequest{Member: r.member, Deep: true})
 	m.must(err)
 	ran, _ := os.ReadFile(m.path("bin/ran"))
 	return s, string(ran)
@@ -175,7 +175,7 @@ func TestProcessOfAnotherUser(t *testing.T) {
 					os.Chmod(m.path("bin/etcd"), 0o750|os.ModeSetuid)))
 			}
 			m.start(c.user, strings.Fields(c.env), "etcd", "--data-dir", m.path("data"))
-			s, ranAs := m.inspect(restore.Service{})
+			s, ranAs := m.inspect(hostapi.Service{})
 			want := ""
 			if c.trusted {
 				want = fmt.Sprint(c.user)
@@ -198,12 +198,12 @@ func TestOnlyEtcdIsEtcd(t *testing.T) {
 	t.Cleanup(func() { _, _ = in.Close(), wrapper.Wait() })
 	awaitCommandLine(t, wrapper)
 
-	if s, _ := m.inspect(restore.Service{}); s.Flags != nil || len(s.Running) > 0 {
+	if s, _ := m.inspect(hostapi.Service{}); s.Flags != nil || len(s.Running) > 0 {
 		t.Errorf("the wrapper is taken for etcd: flags %+v, running %+v", s.Flags, s.Running)
 	}
 
 	m.start(0, nil, "patroni", "--data-dir", data) // its file has the text by which etcd is recognized
-	if s, _ := m.inspect(restore.Service{}); s.Flags == nil || len(s.Running) != 1 {
+	if s, _ := m.inspect(hostapi.Service{}); s.Flags == nil || len(s.Running) != 1 {
 		t.Errorf("an etcd of another name: flags %+v, running %+v", s.Flags, s.Running)
 	}
 }
@@ -215,7 +215,7 @@ func TestProcessInContainer(t *testing.T) {
 	pid := m.start(alice, []string{"CONTAINER=1"}, "etcd", "--config-file", m.write("etcd.yml", alice, "name: boxed"))
 	p, err := newMemberDirs(newRig(t, m.dir).member, "")
 	m.must(err)
-	flags, user := p.readProcessFlags(t.Context(), []restore.Process{{PID: pid}})
+	flags, user := p.readProcessFlags(t.Context(), []hostapi.Process{{PID: pid}})
 	if flags == nil || flags.Name != "boxed" || machine.AskVersion(t.Context(), user, flags.Program) != "3.5.99" {
 		t.Fatalf("flags %+v, or no version", flags)
 	}
@@ -232,7 +232,7 @@ func TestFilesOfAnotherUser(t *testing.T) {
 			secret := m.write("secret", 0, "name: hunter2")
 			m.must(os.Chmod(secret, 0o640)) // root's group is not inherited either
 			m.start(alice, nil, "etcd", "--data-dir", m.mkdir("data", alice), flag, secret)
-			s, _ := m.inspect(restore.Service{})
+			s, _ := m.inspect(hostapi.Service{})
 			if seen := fmt.Sprint(s.Flags, s.Problems); strings.Contains(seen, "hunter2") ||
 				!strings.Contains(seen, "cannot be read") && !strings.Contains(seen, "permission denied") {
 				t.Errorf("the file was read: %s", seen)
@@ -250,7 +250,7 @@ func TestProgramOfAService(t *testing.T) {
 		m := newMachine(t)
 		show(t, fmt.Sprintf("Id=etcd.service\nLoadState=loaded\nActiveState=inactive\nUser=%d\nGroup=%[1]d\n"+
 			"ExecStart={ path=%s ; argv[]=%[2]s --name a ; ignore_errors=no }\n", alice, m.path("bin/etcd")))
-		if _, ranAs := m.inspect(restore.Service{Systemd: "etcd"}); ranAs != fmt.Sprint(alice) {
+		if _, ranAs := m.inspect(hostapi.Service{Systemd: "etcd"}); ranAs != fmt.Sprint(alice) {
 			t.Errorf("run by %q", ranAs)
 		}
 	})
@@ -258,7 +258,7 @@ func TestProgramOfAService(t *testing.T) {
 		m := newMachine(t)
 		m.mkdir("data", alice)
 		start := "runuser -u alice -- " + m.path("bin/etcd") + " --name a"
-		if _, ranAs := m.inspect(restore.Service{Start: start, Status: "false"}); ranAs != fmt.Sprint(alice) {
+		if _, ranAs := m.inspect(hostapi.Service{Start: start, Status: "false"}); ranAs != fmt.Sprint(alice) {
 			t.Errorf("run by %q", ranAs)
 		}
 	})
@@ -292,7 +292,7 @@ func TestServersOfOtherUsers(t *testing.T) {
 		}
 		return servers[at]
 	}
-	if s := find(genuine); len(servers) != 2 || s.Service != (restore.Service{}) || len(s.Flags.KeyPairs) > 0 {
+	if s := find(genuine); len(servers) != 2 || s.Service != (hostapi.Service{}) || len(s.Flags.KeyPairs) > 0 {
 		t.Errorf("%d servers, want 2; that of another user has %+v and %+v", len(servers), s.Service, s.Flags.KeyPairs)
 	}
 

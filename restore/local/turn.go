@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
 
@@ -35,10 +35,10 @@ func (p *memberDirs) inspectTurn(ctx context.Context) etcd.TurnStage {
 }
 
 // lacksCorruptCheck reports whether settings, which can be nil, prove that etcd has no initial corruption check.
-func lacksCorruptCheck(f *restore.Flags) bool { return f != nil && f.Complete && !f.CorruptCheck }
+func lacksCorruptCheck(f *hostapi.Flags) bool { return f != nil && f.Complete && !f.CorruptCheck }
 
 // keepsPeersWaiting reports whether the peer port is closed, or accepts a request without an answer.
-func (p *memberDirs) keepsPeersWaiting(ctx context.Context, flags *restore.Flags, user machine.Account) bool {
+func (p *memberDirs) keepsPeersWaiting(ctx context.Context, flags *hostapi.Flags, user machine.Account) bool {
 	return slices.ContainsFunc(p.localPeerURLs(flags), func(u string) bool {
 		err := askAsPeer(ctx, u, flags, user)
 		return errors.Is(err, syscall.ECONNREFUSED) || os.IsTimeout(err)

@@ -7,14 +7,14 @@ import (
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/docker"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // This file finds writes in the configured data dir that etcd has left behind for another directory.
 
 // checkUnusedData finds them after a change of etcd's settings. The forecast of a container has its own check.
-func (p *memberDirs) checkUnusedData(ctx context.Context, s *restore.State) []restore.Problem {
-	now := restore.Flags{DataDir: s.OtherDir}
+func (p *memberDirs) checkUnusedData(ctx context.Context, s *hostapi.State) []hostapi.Problem {
+	now := hostapi.Flags{DataDir: s.OtherDir}
 	if s.Flags != nil && s.Flags.DataDir != "" && (s.OtherDir == "" || disk.IsSameFile(s.OtherDir, s.Flags.DataDir)) {
 		now = *s.Flags
 	}
@@ -22,13 +22,13 @@ func (p *memberDirs) checkUnusedData(ctx context.Context, s *restore.State) []re
 	if p.member.ServiceProperties().HasDockerVolume || isUsed || !p.hasWritesBesides(ctx, &now) {
 		return nil
 	}
-	return []restore.Problem{problem(decide.UnusedDataCheck, "etcd no longer uses %s, and the last writes in that "+
+	return []hostapi.Problem{problem(decide.UnusedDataCheck, "etcd no longer uses %s, and the last writes in that "+
 		"directory were not found in its new data dir %s", p.data, now.DataDir)}
 }
 
 // describeUnusedData finds them after a change of the container's mounts, or returns "". now are the container's
 // present settings.
-func (d dockerContainer) describeUnusedData(ctx context.Context, volumes docker.Volumes, now *restore.Flags) string {
+func (d dockerContainer) describeUnusedData(ctx context.Context, volumes docker.Volumes, now *hostapi.Flags) string {
 	mayBeUsed := volumes.Contains(d.data) && (now.DataDir == "" || disk.IsSameFile(now.DataDir, d.data))
 	if mayBeUsed {
 		return ""
@@ -45,7 +45,7 @@ func (d dockerContainer) describeUnusedData(ctx context.Context, volumes docker.
 
 // hasWritesBesides reports whether the configured data dir has a write that the directories in now lack. A complete
 // copy continues its raft log.
-func (p *memberDirs) hasWritesBesides(ctx context.Context, now *restore.Flags) bool {
+func (p *memberDirs) hasWritesBesides(ctx context.Context, now *hostapi.Flags) bool {
 	old := readLogOf(ctx, p.member, 0).Log
 	if old == nil || old.Change == 0 {
 		return false
@@ -64,10 +64,10 @@ func (p *memberDirs) hasWritesBesides(ctx context.Context, now *restore.Flags) b
 
 // readLogOf returns a state with only the raft log of a member, and the checksum of an entry unless that is 0. Both are
 // nil if they cannot be read.
-func readLogOf(ctx context.Context, m restore.Member, entry uint64) (s restore.State) {
+func readLogOf(ctx context.Context, m hostapi.Member, entry uint64) (s hostapi.State) {
 	p, err := newMemberDirs(m, "")
-	if err != nil || p.inspectLog(ctx, restore.InspectRequest{Entry: entry}, &s) != nil {
-		return restore.State{}
+	if err != nil || p.inspectLog(ctx, hostapi.InspectRequest{Entry: entry}, &s) != nil {
+		return hostapi.State{}
 	}
 	return s
 }

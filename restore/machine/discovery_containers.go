@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/docker"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // listTimeout limits the search for containers. Most machines do not need it, so a hung engine must not hold it up.
@@ -39,7 +39,7 @@ func findContainers(ctx context.Context) (running, stopped []Server) {
 			volumes, _ = engine.Volumes(ctx, c) // without them, its data dir is unknown
 		}
 		o, _ := LaunchOfContainer(c, volumes, pid, AsFound)
-		s := Server{PID: pid, Flags: o.Flags, Service: restore.Service{Docker: c.Name()}}
+		s := Server{PID: pid, Flags: o.Flags, Service: hostapi.Service{Docker: c.Name()}}
 		if s.Flags.DataDir != "" {
 			s.Service = cmp.Or(findUnitOf(ctx, c, s.Flags.DataDir), s.Service)
 		}
@@ -57,15 +57,15 @@ func findContainers(ctx context.Context) (running, stopped []Server) {
 // findUnitOf returns the systemd unit that starts a container, or the zero value. That unit is the service, because it
 // would start the container again after a stop. A container with its own network stays with Docker, which alone knows
 // its addresses, unless the unit runs etcd on the same data dir.
-func findUnitOf(ctx context.Context, c docker.Container, dataDir string) restore.Service {
+func findUnitOf(ctx context.Context, c docker.Container, dataDir string) hostapi.Service {
 	for _, unit := range listUnits(ctx) {
 		o := readUnit(ctx, unit)
 		isNamed := c.HostConfig.NetworkMode == "host" && startsContainer(o.Words, c.Name())
 		// A unit whose settings are all known runs etcd itself, and was left over from the time before the container.
 		isWrapper := o.Flags != nil && !o.Flags.Complete && IsEtcd(o.Flags.Program) && o.Flags.DataDir == dataDir
 		if isNamed || isWrapper {
-			return restore.Service{Systemd: unit}
+			return hostapi.Service{Systemd: unit}
 		}
 	}
-	return restore.Service{}
+	return hostapi.Service{}
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // InstalledServers returns the servers of [RunningServers], and with PID 0 those that a unit, a static pod or a
@@ -22,14 +22,14 @@ func InstalledServers(ctx context.Context) ([]Server, error) {
 		case i < 0:
 			s.addControlPlane()
 			servers = append(servers, s)
-		case servers[i].Service == restore.Service{}:
+		case servers[i].Service == hostapi.Service{}:
 			servers[i].Service = s.Service
 		}
 	}
 
 	// A stopped container has been listed already if a unit starts it.
 	isListed := func(s Server) bool {
-		return s.Service.Kind() != restore.ServiceDocker && slices.ContainsFunc(servers, s.isSameAs)
+		return s.Service.Kind() != hostapi.ServiceDocker && slices.ContainsFunc(servers, s.isSameAs)
 	}
 	return append(servers, slices.DeleteFunc(stopped, isListed)...), ctx.Err()
 }
@@ -44,7 +44,7 @@ func findServices(ctx context.Context) (servers []Server) {
 	for _, unit := range listUnits(ctx) {
 		flags := readUnit(ctx, unit).Flags
 		if flags != nil && IsEtcd(flags.Program) { // and not a script such as etcd-backup.sh
-			servers = append(servers, Server{Service: restore.Service{Systemd: unit}, Flags: flags})
+			servers = append(servers, Server{Service: hostapi.Service{Systemd: unit}, Flags: flags})
 		}
 	}
 

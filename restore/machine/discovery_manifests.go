@@ -3,7 +3,7 @@ package machine
 import (
 	"path/filepath"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // manifests are where the kubelets of kubeadm and RKE2 read static pods.
@@ -43,7 +43,7 @@ func findManifest(proc Process) (_ manifest, found bool) {
 func (m manifest) server(pid int) Server {
 	var forecast Launch
 	forecast.AddPod(m.pod, m.file, AsFound)
-	return Server{PID: pid, Service: restore.Service{StaticPod: m.file}, Flags: forecast.Flags}
+	return Server{PID: pid, Service: hostapi.Service{StaticPod: m.file}, Flags: forecast.Flags}
 }
 
 // addControlPlane adds what the manifest of an API server beside the server's own shows.

@@ -15,7 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // The code in discovery*.go finds the etcd servers of this machine, and the services that run them. It only reads.
@@ -24,8 +24,8 @@ import (
 // one to the other.
 type Server struct {
 	PID       int
-	Flags     *restore.Flags
-	Service   restore.Service
+	Flags     *hostapi.Flags
+	Service   hostapi.Service
 	Fleeting  string
 	APIServer *kube.APIServer
 }
@@ -81,7 +81,7 @@ func (s foundServer) isGenuine(ctx context.Context, all []foundServer) bool {
 	if len(clients) == 0 {
 		clients = []string{"http://localhost:2379"}
 	}
-	byRoot := s.Service != restore.Service{} || s.proc.IsInContainerOfRoot()
+	byRoot := s.Service != hostapi.Service{} || s.proc.IsInContainerOfRoot()
 	for _, address := range slices.Concat(s.Flags.AdvertisePeer, clients) {
 		if s.proc.Serves(ctx, address) {
 			continue
@@ -150,7 +150,7 @@ func serverOf(ctx context.Context, proc Process) Server {
 
 // useHostPaths gives the files of a process in another mount namespace the paths that they have on this machine, where
 // these are the same. Others stay below /proc. If the directories are not the same, it removes them and returns false.
-func useHostPaths(proc Process, f *restore.Flags) bool {
+func useHostPaths(proc Process, f *hostapi.Flags) bool {
 	onHost := func(file *string) {
 		if plain := strings.TrimPrefix(*file, proc.Root); disk.IsSameFile(*file, plain) {
 			*file = plain
@@ -174,14 +174,14 @@ var forceFlag = regexp.MustCompile(`^--?force-new-cluster(=|$)`)
 
 // repeatCommand returns the start command for an etcd that was started by hand. It returns the zero value if the
 // command line has control characters.
-func repeatCommand(argv []string, program, cwd string) restore.Service {
+func repeatCommand(argv []string, program, cwd string) hostapi.Service {
 	if all := cwd + program + strings.Join(argv, ""); message.SafeLine(all) != all {
-		return restore.Service{}
+		return hostapi.Service{}
 	}
 
 	repeated := slices.DeleteFunc(slices.Clone(argv), forceFlag.MatchString) // it was meant for one start
 	if !filepath.IsAbs(argv[0]) {
 		repeated[0] = program
 	}
-	return restore.Service{Start: message.QuoteCommand("cd", cwd) + " && exec " + message.QuoteCommand(repeated...) + " &"}
+	return hostapi.Service{Start: message.QuoteCommand("cd", cwd) + " && exec " + message.QuoteCommand(repeated...) + " &"}
 }

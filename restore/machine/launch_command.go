@@ -13,7 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/process"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // startCommand is [SettingsOrigin].From of the settings in a shell command.
@@ -47,7 +47,7 @@ func (o *Launch) refuseForcedCluster(texts []string, origin, where string) {
 		return
 	}
 
-	o.Problems = append(o.Problems, restore.Problem{Check: restore.FlagsCheck, Origin: origin,
+	o.Problems = append(o.Problems, hostapi.Problem{Check: hostapi.FlagsCheck, Origin: origin,
 		Detail: "force-new-cluster is in " + where + ", or in a file that it reads: the member would " +
 			"leave the others behind at its start; remove it"})
 }
@@ -72,7 +72,7 @@ func readStart(words []string, plain bool, dataDir string, nameDir DirNamer) (o 
 			case k == 1 && words[0] == "cd":
 				from.Cwd = filepath.Join("/", before)
 				if _, err := os.Stat(from.Cwd); plain && errors.Is(err, fs.ErrNotExist) && !disk.IsInside(from.Cwd, dataDir) {
-					o.AddProblem(restore.ServiceCheck, "the start command changes to a directory that is gone: %s",
+					o.AddProblem(hostapi.ServiceCheck, "the start command changes to a directory that is gone: %s",
 						message.QuoteCommand("mkdir", "-p", from.Cwd))
 				}
 			case !slices.Contains([]string{"cd", "&", "exec", "nohup", "setsid"}, before):
@@ -91,7 +91,7 @@ func readStart(words []string, plain bool, dataDir string, nameDir DirNamer) (o 
 		}
 		o.addCommand(args, env, from, nameDir)
 		if keeper := FindKeeper(dataDir); !from.Prepared && os.Geteuid() == 0 && !keeper.IsPrivileged() {
-			o.AddWarning(restore.ServiceCheck,
+			o.AddWarning(hostapi.ServiceCheck,
 				"the start command would run etcd as root, but %s belongs to user %d, who then cannot "+
 					"use it: run requorum as that user, or start etcd with runuser", dataDir, keeper.UID)
 		}

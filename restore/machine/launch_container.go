@@ -11,7 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/docker"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/process"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // The script of Bitnami's image sets bitnamiDataDir, also if the container has another value.
@@ -55,7 +55,7 @@ func LaunchOfContainer(c docker.Container, volumes docker.Volumes, pid int, name
 }
 
 // useVolumePaths gives the TLS files of a process their paths on this machine. Those of its image stay below root.
-func useVolumePaths(f *restore.Flags, root string, volumes docker.Volumes) {
+func useVolumePaths(f *hostapi.Flags, root string, volumes docker.Volumes) {
 	files := []*string{&f.ClientCA}
 	for i := range f.KeyPairs {
 		files = append(files, &f.KeyPairs[i].Cert, &f.KeyPairs[i].Key)

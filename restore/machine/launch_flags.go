@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // An SettingsOrigin is where settings were found, and what their paths mean.
@@ -75,7 +75,7 @@ func AsFound(_, dir string) string { return dir }
 
 // FlagsOf converts settings to paths and addresses of this machine. A config file replaces all other settings, as it
 // does for etcd. The flags are never nil. The error is about a file with which etcd would not start.
-func FlagsOf(set etcd.Settings, o SettingsOrigin, nameDir DirNamer) (*restore.Flags, error) {
+func FlagsOf(set etcd.Settings, o SettingsOrigin, nameDir DirNamer) (*hostapi.Flags, error) {
 	name := set["config-file"]
 	if name == "" {
 		return convertSettings(set, o, nameDir)
@@ -84,7 +84,7 @@ func FlagsOf(set etcd.Settings, o SettingsOrigin, nameDir DirNamer) (*restore.Fl
 	configFile, onMachine := o.absolute(name), o.locateFile(name)
 	data, err := o.ReadFile(onMachine)
 	if err != nil {
-		unread := &restore.Flags{From: o.From + ", whose config file cannot be read", File: configFile, Program: o.Program}
+		unread := &hostapi.Flags{From: o.From + ", whose config file cannot be read", File: configFile, Program: o.Program}
 		isPlaceKnown := onMachine != "" && filepath.IsAbs(configFile)
 		switch {
 		case errors.Is(err, fs.ErrNotExist) && isPlaceKnown:
@@ -107,7 +107,7 @@ func FlagsOf(set etcd.Settings, o SettingsOrigin, nameDir DirNamer) (*restore.Fl
 }
 
 // convertSettings is [FlagsOf] for settings that need no config file.
-func convertSettings(set etcd.Settings, o SettingsOrigin, nameDir DirNamer) (_ *restore.Flags, err error) {
+func convertSettings(set etcd.Settings, o SettingsOrigin, nameDir DirNamer) (_ *hostapi.Flags, err error) {
 	name, data := set["name"], set["data-dir"]
 	if o.Defaults {
 		name = cmp.Or(name, "default")
@@ -116,7 +116,7 @@ func convertSettings(set etcd.Settings, o SettingsOrigin, nameDir DirNamer) (_ *
 		}
 	}
 
-	f := &restore.Flags{
+	f := &hostapi.Flags{
 		From:            o.From,
 		Program:         o.Program,
 		Complete:        o.Complete,
@@ -173,10 +173,10 @@ func findLogFiles(set etcd.Settings, o SettingsOrigin) (files []string, missing 
 
 // tlsFiles returns the certificates with their keys, and all TLS files. path returns the path of a file on this
 // machine.
-func tlsFiles(set map[string]string, path func(string) string) (pairs []restore.KeyPair, files []string) {
+func tlsFiles(set map[string]string, path func(string) string) (pairs []hostapi.KeyPair, files []string) {
 	for _, kind := range []string{"", "client-", "peer-"} {
 		if cert, key := path(set[kind+"cert-file"]), path(set[kind+"key-file"]); cert != "" && key != "" {
-			pairs = append(pairs, restore.KeyPair{Cert: cert, Key: key})
+			pairs = append(pairs, hostapi.KeyPair{Cert: cert, Key: key})
 		}
 	}
 	for _, name := range []string{"cert-file", "key-file", "trusted-ca-file", "client-cert-file", "client-key-file",

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // What etcd would really do is read from arguments, environment and configuration file, in etcd's own order of
@@ -30,15 +30,15 @@ peer-transport-security:
 		name string
 		args []string
 		env  []string
-		want restore.Flags
+		want hostapi.Flags
 	}{
 		{"both forms", []string{"--name=a", "-data-dir", "/d", "--force-new-cluster", "--wal-dir", "/w"}, nil,
-			restore.Flags{Name: "a", DataDir: "/d", WALDir: "/w", ForceNewCluster: true}},
-		{"relative", []string{"--data-dir", "d"}, nil, restore.Flags{DataDir: "/cwd/d"}},
+			hostapi.Flags{Name: "a", DataDir: "/d", WALDir: "/w", ForceNewCluster: true}},
+		{"relative", []string{"--data-dir", "d"}, nil, hostapi.Flags{DataDir: "/cwd/d"}},
 		{"flags and environment", []string{"--name", "flag"}, []string{"ETCD_DATA_DIR=/env", "HOME=/root"},
-			restore.Flags{Name: "flag", DataDir: "/env"}},
+			hostapi.Flags{Name: "flag", DataDir: "/env"}},
 		{"the file wins over all", []string{"--name", "flag", "--config-file", file}, []string{"ETCD_DATA_DIR=/env"},
-			restore.Flags{From: "x, config file " + file, File: file, Name: "from-file", DataDir: "/var/lib/file",
+			hostapi.Flags{From: "x, config file " + file, File: file, Name: "from-file", DataDir: "/var/lib/file",
 				QuotaBytes: 8 << 30,
 				ListenPeer: []string{"https://10.0.0.1:2380", "https://127.0.0.1:2380"},
 				TLSFiles:   []string{"/etc/etcd/server.pem", "/etc/etcd/peer.pem"}}},

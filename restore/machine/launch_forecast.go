@@ -11,15 +11,15 @@ import (
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // Launch is how etcd would be started.
 type Launch struct {
-	Flags    *restore.Flags // nil if they are unknown
+	Flags    *hostapi.Flags // nil if they are unknown
 	Words    []string       // of the commands of a unit
 	Version  string         // of etcd, where the service itself names it
-	Problems []restore.Problem
+	Problems []hostapi.Problem
 	Owner    *Owner // the user of etcd, nil if that is unknown
 
 	args    []string // of etcd, if all are known
@@ -29,12 +29,12 @@ type Launch struct {
 
 // AddProblem adds a reason why etcd would not start, or could not be restored.
 func (o *Launch) AddProblem(check message.Code, format string, args ...any) {
-	o.Problems = append(o.Problems, restore.Problem{Check: check, Detail: fmt.Sprintf(format, args...)})
+	o.Problems = append(o.Problems, hostapi.Problem{Check: check, Detail: fmt.Sprintf(format, args...)})
 }
 
 // AddWarning adds a problem that is not in the way of a restore.
 func (o *Launch) AddWarning(check message.Code, format string, args ...any) {
-	o.Problems = append(o.Problems, restore.Problem{Check: check, Detail: fmt.Sprintf(format, args...), Warn: true})
+	o.Problems = append(o.Problems, hostapi.Problem{Check: check, Detail: fmt.Sprintf(format, args...), Warn: true})
 }
 
 // addCommand adds the settings of the command line that would start etcd, and why it would not start.
@@ -55,7 +55,7 @@ func (o *Launch) addCommand(args, env []string, from SettingsOrigin, nameDir Dir
 	mayStart := !from.Complete || mayGetFile
 	err = errors.Join(err, fileErr)
 	if err != nil {
-		o.Problems = append(o.Problems, restore.Problem{Check: restore.FlagsCheck, Warn: mayStart, Origin: from.From,
+		o.Problems = append(o.Problems, hostapi.Problem{Check: hostapi.FlagsCheck, Warn: mayStart, Origin: from.From,
 			Detail: "etcd would not start by " + from.From + ": " + strings.ReplaceAll(err.Error(), "\n", "; ")})
 	}
 }

@@ -8,11 +8,11 @@ import (
 
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // FindServerProcesses returns the processes whose command line is that of an etcd server.
-func FindServerProcesses() ([]restore.Process, error) {
+func FindServerProcesses() ([]hostapi.Process, error) {
 	return FindPrograms(func(argv []string) string {
 		if IsEtcd(argv[0]) && etcd.IsServerCommand(argv[1:]) {
 			return "is etcd"
@@ -46,7 +46,7 @@ func SettingsOf(p Process) etcd.Settings {
 
 // FlagsOfProcess returns the settings of an etcd process. Its config file may have changed since its start, so the
 // files that it has open decide about its directories.
-func FlagsOfProcess(proc Process, nameDir DirNamer) *restore.Flags {
+func FlagsOfProcess(proc Process, nameDir DirNamer) *hostapi.Flags {
 	f, _ := FlagsOf(SettingsOf(proc), originOf(proc), nameDir) // it has read its file before
 
 	var data, wal string
@@ -88,13 +88,13 @@ func OwnsNamedDirs(proc Process) bool {
 }
 
 // dropUnreadable removes the TLS files that an account cannot read from its settings, because init connects with them.
-func dropUnreadable(user Account, f *restore.Flags) {
+func dropUnreadable(user Account, f *hostapi.Flags) {
 	unreadable := func(file string) bool {
 		_, err := user.ReadFile(file)
 		return err != nil
 	}
 	f.TLSFiles = slices.DeleteFunc(f.TLSFiles, unreadable)
-	f.KeyPairs = slices.DeleteFunc(f.KeyPairs, func(p restore.KeyPair) bool {
+	f.KeyPairs = slices.DeleteFunc(f.KeyPairs, func(p hostapi.KeyPair) bool {
 		return unreadable(p.Cert) || unreadable(p.Key)
 	})
 	if unreadable(f.ClientCA) {

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // etcdMain is a function that every etcd server has, and whose name stays in a stripped binary.
@@ -65,7 +65,7 @@ func AskVersion(ctx context.Context, as Account, program string) string {
 
 // AskFlags lets a program that has told its version parse its arguments, because only it knows which flags it has.
 // With --version, etcd ends before it does anything else.
-func (o Launch) AskFlags(ctx context.Context, as Account) []restore.Problem {
+func (o Launch) AskFlags(ctx context.Context, as Account) []hostapi.Problem {
 	program, args := o.Flags.Program, o.args
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -86,14 +86,14 @@ func (o Launch) AskFlags(ctx context.Context, as Account) []restore.Problem {
 		}
 	}
 
-	found := restore.Problem{Check: restore.FlagsCheck, Warn: o.wrapped,
+	found := hostapi.Problem{Check: hostapi.FlagsCheck, Warn: o.wrapped,
 		Detail: fmt.Sprintf("%s would not start: it does not know %s, or its value", program, flag)}
 	file := o.FindFileWith(flag)
 	if file != "" {
 		found.Detail += "; " + o.Flags.From + " has it from " + file
 		found.Origin = o.Flags.From
 	}
-	return []restore.Problem{found}
+	return []hostapi.Problem{found}
 }
 
 var imageTag = regexp.MustCompile(`:v?(\d+\.\d+\.\d+)`)

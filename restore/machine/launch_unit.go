@@ -13,7 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/process"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // surroundings are the settings of a unit that decide what its command means. Each has a property of the same name.
@@ -26,30 +26,30 @@ func LaunchOfUnit(ctx context.Context, manager Systemctl, unit string, nameDir D
 		"BoundBy", "ExecStart", "ExecStartPre", "EnvironmentFiles", "User", "Group", "DynamicUser", "FragmentPath",
 		"DropInPaths", "SourcePath"}, surroundings...)...)
 	if err != nil {
-		o.AddProblem(restore.ServiceCheck, "%v", err)
+		o.AddProblem(hostapi.ServiceCheck, "%v", err)
 		return o
 	}
 
 	switch load := p.Get("LoadState"); load {
 	case "loaded":
 	case "not-found":
-		o.AddProblem(restore.ServiceCheck, "this machine has no unit %s: correct service.systemd of member %s", unit,
+		o.AddProblem(hostapi.ServiceCheck, "this machine has no unit %s: correct service.systemd of member %s", unit,
 			manager.Member)
 		return o
 	case "masked":
-		o.AddProblem(restore.ServiceCheck, "unit %s is masked, so it cannot be started: systemctl unmask %s", unit, unit)
+		o.AddProblem(hostapi.ServiceCheck, "unit %s is masked, so it cannot be started: systemctl unmask %s", unit, unit)
 		return o
 	default:
-		o.AddProblem(restore.ServiceCheck, "unit %s is %s %s: see systemctl status %s", unit, load, p.Get("LoadError"), unit)
+		o.AddProblem(hostapi.ServiceCheck, "unit %s is %s %s: see systemctl status %s", unit, load, p.Get("LoadError"), unit)
 		return o
 	}
 
 	if p.Get("NeedDaemonReload") == "yes" {
-		o.AddProblem(restore.ServiceCheck, "the files of unit %s were changed since systemd read them, so nobody knows how "+
+		o.AddProblem(hostapi.ServiceCheck, "the files of unit %s were changed since systemd read them, so nobody knows how "+
 			"it would be started: systemctl daemon-reload", unit)
 	}
 	if p.Get("UnitFileState") == "transient" {
-		o.AddProblem(restore.ServiceCheck, "unit %s is transient, so it is gone once it has stopped: give it a unit file",
+		o.AddProblem(hostapi.ServiceCheck, "unit %s is transient, so it is gone once it has stopped: give it a unit file",
 			unit)
 	}
 	if state := p.Get("UnitFileState"); state == "disabled" || state == "enabled-runtime" {
@@ -57,11 +57,11 @@ func LaunchOfUnit(ctx context.Context, manager Systemctl, unit string, nameDir D
 			unit, state)
 	}
 	if bound := p.Get("BoundBy"); bound != "" {
-		o.AddWarning(restore.ServiceCheck, "%s are bound to %s: systemd stops them with it, and does not start them again",
+		o.AddWarning(hostapi.ServiceCheck, "%s are bound to %s: systemd stops them with it, and does not start them again",
 			bound, unit)
 	}
 	if err := unix.Access(UnitDir, unix.W_OK|unix.X_OK); err != nil {
-		o.AddProblem(restore.PermissionsCheck, "%s cannot be written to: %v; run requorum as root, or with sudo", UnitDir,
+		o.AddProblem(hostapi.PermissionsCheck, "%s cannot be written to: %v; run requorum as root, or with sudo", UnitDir,
 			err)
 	}
 
@@ -91,7 +91,7 @@ func (u loadedUnit) addExecStart(ctx context.Context, o *Launch) {
 
 	hidden := u.shown.ListHidden(append([]string{"ExecStart", "EnvironmentFiles"}, surroundings...)...)
 	if len(hidden) > 0 {
-		o.AddWarning(restore.ServiceCheck,
+		o.AddWarning(hostapi.ServiceCheck,
 			"systemd does not show %s of unit %s, so the settings with which it starts etcd are "+
 				"unknown: compare them yourself", strings.Join(hidden, ", "), u.name)
 	}
@@ -157,7 +157,7 @@ func (u loadedUnit) readEnvironment(ctx context.Context, o *Launch) (env unitEnv
 		pattern, optional := parseFileSetting(line)
 		files, err := filepath.Glob(pattern)
 		if err == nil && len(files) == 0 && !optional {
-			o.AddProblem(restore.ServiceCheck, "%s, which unit %s reads its environment from, is not there: it would not start",
+			o.AddProblem(hostapi.ServiceCheck, "%s, which unit %s reads its environment from, is not there: it would not start",
 				pattern, u.name)
 		}
 
@@ -166,7 +166,7 @@ func (u loadedUnit) readEnvironment(ctx context.Context, o *Launch) (env unitEnv
 			data, err := disk.ReadFile(file)
 			if err != nil {
 				isComplete = false
-				o.AddWarning(restore.ServiceCheck, "the environment of unit %s: %v", u.name, err)
+				o.AddWarning(hostapi.ServiceCheck, "the environment of unit %s: %v", u.name, err)
 				continue
 			}
 			for _, e := range ParseEnvironmentFile(string(data)) {
@@ -199,7 +199,7 @@ func (u loadedUnit) addCall(call etcdCall, env unitEnvironment, o *Launch) {
 	hasFixedPath := !call.isHidden && filepath.IsAbs(call.program)
 	mustExist := !call.isWrapped || hasFixedPath
 	if program == "" && mustExist {
-		o.AddProblem(restore.ServiceCheck, "unit %s starts %s, which is not there", u.name, call.program)
+		o.AddProblem(hostapi.ServiceCheck, "unit %s starts %s, which is not there", u.name, call.program)
 	}
 
 	complete := !call.isHidden && call.isPlain() && isEtcdBinary(Account{}, program) // a script can set anything

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // systemctlText is what systemctl show prints for a unit, before the values that a test adds.
@@ -47,43 +47,43 @@ func TestUnitSettings(t *testing.T) {
 	const rest = " ; ignore_errors=no ; start_time=[n/a] ; stop_time=[n/a] ; pid=0 ; code=(null) ; status=0/0 }\n"
 	for _, c := range []struct {
 		name, text string
-		want       restore.Flags
+		want       hostapi.Flags
 	}{
 		{"flags", "ExecStart={ path=" + program + " ; argv[]=" + program + " --name a --data-dir=/d " +
 			"--force-new-cluster" +
 			rest,
-			restore.Flags{Name: "a", DataDir: "/d", ForceNewCluster: true, Complete: true}},
+			hostapi.Flags{Name: "a", DataDir: "/d", ForceNewCluster: true, Complete: true}},
 		{"etcd's own defaults", "WorkingDirectory=/var/lib/etcd\nExecStart={ path=" + program + " ; argv[]=" +
 			program + rest,
-			restore.Flags{Name: "default", DataDir: "/var/lib/etcd/default.etcd", Complete: true}},
+			hostapi.Flags{Name: "default", DataDir: "/var/lib/etcd/default.etcd", Complete: true}},
 		{"environment", "Environment=ETCD_NAME=e \"ETCD_DATA_DIR=/a b\" \"X=\\\"q\\\"\"\nExecStart={ path=" + program +
 			" ; argv[]=" + program + rest,
-			restore.Flags{Name: "e", DataDir: "/a b", Complete: true}},
+			hostapi.Flags{Name: "e", DataDir: "/a b", Complete: true}},
 		{"a file goes before the unit's environment",
 			"Environment=ETCD_NAME=e ETCD_DATA_DIR=/e\nEnvironmentFiles=" + dir +
 				"/missing (ignore_errors=yes)\nEnvironmentFiles=" + dir + "/default (ignore_errors=no)\n" +
 				"ExecStart={ path=" + program + " ; argv[]=" + program + " $DAEMON_ARGS" + rest,
-			restore.Flags{Name: "file", DataDir: "/var/lib/file", WALDir: "/wal",
+			hostapi.Flags{Name: "file", DataDir: "/var/lib/file", WALDir: "/wal",
 				ListenPeer: []string{"https://10.0.0.1:2380"},
 				QuotaBytes: 8 << 30, Complete: true}},
 		{"a shell, as Red Hat has it", "EnvironmentFiles=" + dir + "/default (ignore_errors=no)\nExecStart={ " +
 			"path=/bin/bash ; argv[]=/bin/bash -c GOMAXPROCS=$(nproc) " + program +
 			rest,
-			restore.Flags{Name: "file", DataDir: "/var/lib/file", ListenPeer: []string{"https://10.0.0.1:2380"},
+			hostapi.Flags{Name: "file", DataDir: "/var/lib/file", ListenPeer: []string{"https://10.0.0.1:2380"},
 				QuotaBytes: 8 << 30, Complete: true}},
 		{"a dollar sign and an unset variable", "ExecStart={ path=" + program + " ; argv[]=" + program +
 			" --name ${NOTHING}a$$b --data-dir /d" + rest,
-			restore.Flags{DataDir: "/d"}},
+			hostapi.Flags{DataDir: "/d"}},
 		{"a variable of systemd", "ExecStart={ path=" + program + " ; argv[]=" + program +
-			" --data-dir ${STATE_DIRECTORY} --name a" + rest, restore.Flags{Name: "a"}},
+			" --data-dir ${STATE_DIRECTORY} --name a" + rest, hostapi.Flags{Name: "a"}},
 		{"variables that are unset, or set by env", "Environment=ETCD_NAME=a\nUnsetEnvironment=ETCD_NAME\n" +
 			"ExecStart={ path=/usr/bin/env ; argv[]=/usr/bin/env ETCD_DATA_DIR=/d " + program + rest,
-			restore.Flags{Name: "default", DataDir: "/d", Complete: true}},
+			hostapi.Flags{Name: "default", DataDir: "/d", Complete: true}},
 		{"the environment of systemd", "ETCD_NAME=all\nExecStart={ path=" + program + " ; argv[]=" + program +
-			" --data-dir /d" + rest, restore.Flags{Name: "all", DataDir: "/d", Complete: true}},
+			" --data-dir /d" + rest, hostapi.Flags{Name: "all", DataDir: "/d", Complete: true}},
 		{"bind mounts", "BindPaths=/srv:/var:rbind -/srv/e:/var/lib/etcd\nExecStart={ path=" + program + " ; argv[]=" +
 			program + " --name a --data-dir /var/lib/etcd --wal-dir /var/wal" + rest,
-			restore.Flags{Name: "a", DataDir: "/srv/e", WALDir: "/srv/wal", Complete: true}},
+			hostapi.Flags{Name: "a", DataDir: "/srv/e", WALDir: "/srv/wal", Complete: true}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			show(t, systemctlText+c.text)
@@ -143,7 +143,7 @@ func TestUnitWithHiddenValues(t *testing.T) {
 			" $ARGS ; ignore_errors=no }\n")
 		o := LaunchOfUnit(t.Context(), Systemctl{}, "etcd.service", AsFound)
 
-		problems := slices.DeleteFunc(o.Problems, func(p restore.Problem) bool { return p.Check == "permissions" })
+		problems := slices.DeleteFunc(o.Problems, func(p hostapi.Problem) bool { return p.Check == "permissions" })
 		isUnknown := o.Flags == nil && len(problems) == 1 && problems[0].Warn
 		isKnown := o.Flags != nil && o.Flags.Complete && o.Flags.Name == "h1" && len(problems) == 0
 		isRight := isUnknown
@@ -179,7 +179,7 @@ func TestForcedClusterInQuadlet(t *testing.T) {
 		show(t, systemctlText+"SourcePath="+source+"\nExecStart={ path=/usr/bin/podman ; argv[]=/usr/bin/podman run "+
 			args+" ; ignore_errors=no }\n")
 		problems := LaunchOfUnit(t.Context(), Systemctl{}, "etcd.service", AsFound).Problems
-		isNamed := slices.ContainsFunc(problems, func(p restore.Problem) bool {
+		isNamed := slices.ContainsFunc(problems, func(p hostapi.Problem) bool {
 			return p.Check == "flags" && !p.Warn && strings.Contains(p.Detail, source)
 		})
 		if isNamed != isForced {
@@ -209,7 +209,7 @@ func TestUnitProblems(t *testing.T) {
 	} {
 		show(t, strings.Replace(systemctlText, c.from, c.to, 1))
 		o := LaunchOfUnit(t.Context(), Systemctl{}, "etcd.service", AsFound)
-		if !slices.ContainsFunc(o.Problems, func(p restore.Problem) bool {
+		if !slices.ContainsFunc(o.Problems, func(p hostapi.Problem) bool {
 			return strings.Contains(p.Detail, c.name) &&
 				p.Warn == c.warn
 		}) {

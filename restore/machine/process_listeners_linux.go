@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A listener is a TCP socket that connections can be made to.
@@ -47,12 +47,12 @@ func listeners() ([]listener, error) {
 
 // Listening returns who listens on the ports of URLs, according to the kernel. It inspects the likely processes first,
 // because a search through all of them takes long.
-func Listening(ctx context.Context, likely []restore.Process, urls ...string) ([]restore.Port, error) {
+func Listening(ctx context.Context, likely []hostapi.Process, urls ...string) ([]hostapi.Port, error) {
 	all, err := listeners()
 	if err != nil {
 		return nil, err
 	}
-	var ports []restore.Port
+	var ports []hostapi.Port
 	for _, raw := range urls {
 		addrs, port, err := hostPort(ctx, raw)
 		if err != nil {
@@ -77,13 +77,13 @@ func Listening(ctx context.Context, likely []restore.Process, urls ...string) ([
 			})
 			return how
 		}
-		owners := slices.DeleteFunc(slices.Clone(likely), func(p restore.Process) bool { return owns(p.PID) == "" })
+		owners := slices.DeleteFunc(slices.Clone(likely), func(p hostapi.Process) bool { return owns(p.PID) == "" })
 		if len(owners) == 0 {
 			if owners, err = scan(owns); err != nil {
 				return nil, err
 			}
 		}
-		found := restore.Port{URL: raw}
+		found := hostapi.Port{URL: raw}
 		if len(owners) > 0 {
 			found.PID, found.Owner = owners[0].PID, owners[0].Command
 		} else if areClosed(sockets) { // their process has ended during the search

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // Without /proc nothing is learned from other processes.
@@ -47,19 +47,19 @@ func IsAlive(pid int) bool {
 }
 
 // FindOpeners returns the other processes that have a file in dir open.
-func FindOpeners(string) ([]restore.Process, error) { return nil, nil }
+func FindOpeners(string) ([]hostapi.Process, error) { return nil, nil }
 
 // FindDatabaseWriters returns the other processes that have a database in dir open for writing.
-func FindDatabaseWriters(string) ([]restore.Process, error) { return nil, nil }
+func FindDatabaseWriters(string) ([]hostapi.Process, error) { return nil, nil }
 
 // OpenFiles finds no files, because only Linux lists them.
 func OpenFiles(int, func(fd, target string) bool) {}
 
 // FindPrograms returns processes by their command lines, which are not empty.
-func FindPrograms(func([]string) string) ([]restore.Process, error) { return nil, nil }
+func FindPrograms(func([]string) string) ([]hostapi.Process, error) { return nil, nil }
 
 // Listening returns who listens on the ports of URLs, according to the kernel.
-func Listening(ctx context.Context, _ []restore.Process, urls ...string) (ports []restore.Port, err error) {
+func Listening(ctx context.Context, _ []hostapi.Process, urls ...string) (ports []hostapi.Port, err error) {
 	for _, raw := range urls {
 		addrs, port, err := hostPort(ctx, raw)
 		if err != nil {
@@ -70,7 +70,7 @@ func Listening(ctx context.Context, _ []restore.Process, urls ...string) (ports 
 				strconv.Itoa(port)))
 			if err == nil {
 				conn.Close()
-				ports = append(ports, restore.Port{URL: raw})
+				ports = append(ports, hostapi.Port{URL: raw})
 				break
 			}
 		}

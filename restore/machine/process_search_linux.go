@@ -13,13 +13,13 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // FindServersOn returns the other processes that run etcd on db or on the files in dirs, and those for which
 // usesOtherwise returns a description. db can be nil. A process that has such a file open runs etcd if it is etcd's
 // server, or writes a raft log, as a program with an embedded etcd does.
-func FindServersOn(dirs []string, db os.FileInfo, usesOtherwise func(pid int) string) ([]restore.Process, error) {
+func FindServersOn(dirs []string, db os.FileInfo, usesOtherwise func(pid int) string) ([]hostapi.Process, error) {
 	anyFile := fileSearch{dirs: dirs, db: db}
 	writtenLog := fileSearch{dirs: dirs, writtenSuffix: ".wal"}
 	return scanOthers(func(pid int) string {
@@ -37,17 +37,17 @@ func isServer(pid int) bool {
 }
 
 // FindOpeners returns the other processes that have a file in dir open.
-func FindOpeners(dir string) ([]restore.Process, error) {
+func FindOpeners(dir string) ([]hostapi.Process, error) {
 	return scanOthers(fileSearch{dirs: []string{dir}}.describe)
 }
 
 // FindDatabaseWriters returns the other processes that have a database in dir open for writing.
-func FindDatabaseWriters(dir string) ([]restore.Process, error) {
+func FindDatabaseWriters(dir string) ([]hostapi.Process, error) {
 	return scanOthers(fileSearch{dirs: []string{dir}, writtenSuffix: "/snap/db"}.describe)
 }
 
 // FindPrograms returns processes by their command lines, which are not empty.
-func FindPrograms(how func(argv []string) string) ([]restore.Process, error) {
+func FindPrograms(how func(argv []string) string) ([]hostapi.Process, error) {
 	return scan(func(pid int) string {
 		if argv := cmdline(pid); len(argv) > 0 {
 			return how(argv)
@@ -56,22 +56,22 @@ func FindPrograms(how func(argv []string) string) ([]restore.Process, error) {
 	})
 }
 
-func scan(how func(pid int) string) ([]restore.Process, error) {
+func scan(how func(pid int) string) ([]hostapi.Process, error) {
 	all, err := procfs.AllProcs()
 	if err != nil {
 		return nil, err
 	}
-	var found []restore.Process
+	var found []hostapi.Process
 	for _, p := range all {
 		if why := how(p.PID); why != "" && IsAlive(p.PID) {
-			found = append(found, restore.Process{PID: p.PID, Command: commandOf(p.PID), How: why})
+			found = append(found, hostapi.Process{PID: p.PID, Command: commandOf(p.PID), How: why})
 		}
 	}
 	return found, nil
 }
 
 // scanOthers is scan without this process.
-func scanOthers(how func(pid int) string) ([]restore.Process, error) {
+func scanOthers(how func(pid int) string) ([]hostapi.Process, error) {
 	return scan(func(pid int) string {
 		if pid == os.Getpid() {
 			return ""

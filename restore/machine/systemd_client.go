@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // UnitDir is where an administrator's units are, and drop-ins that outlive a reboot.
@@ -25,10 +25,10 @@ func UnitName(name string) string {
 	return name + ".service"
 }
 
-// A Systemctl runs the programs of systemd. Its errors are of type [restore.HostError]. The zero value is ready to use.
+// A Systemctl runs the programs of systemd. Its errors are of type [hostapi.HostError]. The zero value is ready to use.
 type Systemctl struct {
 	Member  string        // is named in errors
-	Timeout time.Duration // limits each call; 0 means [restore.DefaultCommandTimeout]
+	Timeout time.Duration // limits each call; 0 means [hostapi.DefaultCommandTimeout]
 }
 
 // Run runs systemctl, and returns its standard output.
@@ -71,7 +71,7 @@ func ReadJournal(ctx context.Context, unit string, lines int) string {
 // runProgram runs a program of the system, such as systemctl, and returns its standard output. It returns an error if
 // the program cannot be run, does not end in time, or fails; the error contains its standard error.
 func (c Systemctl) runProgram(ctx context.Context, program string, args ...string) (string, error) {
-	timeout := cmp.Or(c.Timeout, restore.DefaultCommandTimeout)
+	timeout := cmp.Or(c.Timeout, hostapi.DefaultCommandTimeout)
 	call := strings.Join(append([]string{program}, args...), " ")
 	bounded, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it did not end within %s", timeout))
 	defer cancel()
@@ -96,5 +96,5 @@ func (c Systemctl) runProgram(ctx context.Context, program string, args ...strin
 }
 
 func (c Systemctl) newError(what, advice string) error {
-	return &restore.HostError{Code: restore.HostCommand, Member: c.Member, What: what, Advice: advice}
+	return &hostapi.HostError{Code: hostapi.HostCommand, Member: c.Member, What: what, Advice: advice}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/requorum/requorum/internal/progress"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // The code in agent*.go is the protocol between a restore and its agents on other hosts. It does not know how they are
@@ -24,7 +24,7 @@ const (
 	// heartbeatInterval is the time between two heartbeats of a coordinator.
 	heartbeatInterval = 5 * time.Second
 	// heartbeatTimeout is how long an agent continues to work without data from its coordinator. It is far below
-	// [restore.StaleAfter], so that no other coordinator can take over the run while the agent works.
+	// [hostapi.StaleAfter], so that no other coordinator can take over the run while the agent works.
 	heartbeatTimeout = 25 * time.Second
 )
 
@@ -36,7 +36,7 @@ var errNoHeartbeat = errors.New("the coordinator is not heard any more")
 // the current request and returns. An end of in between two frames is not an error.
 //
 // Serve returns an error if the connection to the coordinator fails. The coordinator gets the error of a request.
-func serveAgent(ctx context.Context, in io.Reader, out io.Writer, host restore.Host, version string) error {
+func serveAgent(ctx context.Context, in io.Reader, out io.Writer, host hostapi.Host, version string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	a := &agent{host: host, out: &frameWriter{w: out}, jobs: make(chan *job), heartbeats: make(chan struct{}, 1)}
@@ -116,7 +116,7 @@ func watchHeartbeats(ctx context.Context, heartbeats <-chan struct{}, cancel con
 
 // An agent executes the requests of one coordinator.
 type agent struct {
-	host       restore.Host
+	host       hostapi.Host
 	out        *frameWriter
 	jobs       chan *job
 	heartbeats chan struct{}
@@ -228,7 +228,7 @@ func (a *agent) execute(ctx context.Context, req *job) result {
 	if err != nil {
 		r.State, r.Error, r.Missing = nil, err.Error(), errors.Is(err, fs.ErrNotExist)
 		r.Canceled = errors.Is(err, errNoHeartbeat) || errors.Is(context.Cause(ctx), errNoHeartbeat)
-		if h, ok := errors.AsType[*restore.HostError](err); ok {
+		if h, ok := errors.AsType[*hostapi.HostError](err); ok {
 			r.Host = h
 		}
 	}
@@ -236,7 +236,7 @@ func (a *agent) execute(ctx context.Context, req *job) result {
 }
 
 // sendDatabase sends the database that the request names, in packed pieces.
-func (a *agent) sendDatabase(ctx context.Context, req restore.FetchRequest) error {
+func (a *agent) sendDatabase(ctx context.Context, req hostapi.FetchRequest) error {
 	p, err := newPacker(func(piece []byte) error { return a.out.write(frameData, piece) })
 	if err != nil {
 		return err
@@ -299,9 +299,9 @@ type transfer struct {
 	resumed bool
 }
 
-var _ restore.Transfer = (*transfer)(nil)
+var _ hostapi.Transfer = (*transfer)(nil)
 
-// Resume implements [restore.Transfer].
+// Resume implements [hostapi.Transfer].
 func (t *transfer) Resume(size int64, sum string) (int64, error) {
 	t.resumed = true
 	if err := t.out.writeJSON(framePart, part{Size: size, Checksum: sum}); err != nil {

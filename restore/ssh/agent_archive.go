@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // An archive is a database that is packed once for all hosts. Its packed pieces are in a file without a name, which the
@@ -166,7 +166,7 @@ func (a *archive) startsWith(ctx context.Context, p part) (bool, error) {
 	if p.Size <= 0 || p.Size > a.size {
 		return false, nil
 	}
-	sum, buf := restore.NewChecksum(), make([]byte, pieceSize)
+	sum, buf := hostapi.NewChecksum(), make([]byte, pieceSize)
 	for at := int64(0); at < p.Size; at += pieceSize {
 		if err := context.Cause(ctx); err != nil {
 			return false, err

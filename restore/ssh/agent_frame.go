@@ -10,7 +10,7 @@ import (
 
 	"github.com/klauspost/compress/flate"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // greeting is the first line of an agent's output. A login shell may print something before it, which is skipped.
@@ -40,10 +40,10 @@ const (
 
 // A request has exactly one field that is set.
 type request struct {
-	Inspect *restore.InspectRequest `json:"inspect,omitempty"`
-	Apply   *restore.ApplyRequest   `json:"apply,omitempty"`
-	Stage   *restore.StageRequest   `json:"stage,omitempty"`
-	Fetch   *restore.FetchRequest   `json:"fetch,omitempty"`
+	Inspect *hostapi.InspectRequest `json:"inspect,omitempty"`
+	Apply   *hostapi.ApplyRequest   `json:"apply,omitempty"`
+	Stage   *hostapi.StageRequest   `json:"stage,omitempty"`
+	Fetch   *hostapi.FetchRequest   `json:"fetch,omitempty"`
 }
 
 // String returns the action and the member, for logs.
@@ -63,9 +63,9 @@ func (r request) String() string {
 
 // A result is what an agent returns for a request.
 type result struct {
-	State    *restore.State     `json:"state,omitempty"`
+	State    *hostapi.State     `json:"state,omitempty"`
 	Error    string             `json:"error,omitempty"`
-	Host     *restore.HostError `json:"host,omitempty"`     // if the error is a [restore.HostError]
+	Host     *hostapi.HostError `json:"host,omitempty"`     // if the error is a [hostapi.HostError]
 	Missing  bool               `json:"missing,omitempty"`  // the error is [fs.ErrNotExist]
 	Canceled bool               `json:"canceled,omitempty"` // the agent had lost its coordinator
 }

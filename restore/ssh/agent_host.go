@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 const (
@@ -38,8 +38,8 @@ type Pool struct {
 	Setting  string // the key of the configuration that names the program of the agents
 	SpoolDir string // for packed databases
 	// Dead reports whether the owner of a lock was a process on this machine that has ended.
-	Dead     func(restore.Lock) bool
-	Progress restore.Progress // nil: no progress is reported
+	Dead     func(hostapi.Lock) bool
+	Progress Progress // nil: no progress is reported
 	Log      *slog.Logger
 	Lost     func(*ConnectionLostError) error // returns the type that callers know; nil: this one
 
@@ -60,7 +60,7 @@ func (p *Pool) Close() error {
 }
 
 // packedDatabase returns the archive of a database. It closes the archive of another database.
-func (p *Pool) packedDatabase(req restore.StageRequest, db io.Reader) (*archive, error) {
+func (p *Pool) packedDatabase(req hostapi.StageRequest, db io.Reader) (*archive, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if a := p.archive; a != nil {
@@ -85,7 +85,7 @@ func (p *Pool) Host(name string, connect func(context.Context) (*Link, error)) *
 	return &AgentHost{Address: name, pool: p, name: name, connect: connect, connecting: make(chan struct{}, 1)}
 }
 
-// A AgentHost implements [restore.Host] by agents.
+// A AgentHost implements [hostapi.Host] by agents.
 type AgentHost struct {
 	Address string // for the progress
 	// Waiting are the requests that wait for a connection.
@@ -138,15 +138,15 @@ func stripLost(err error) error {
 	return err
 }
 
-// Inspect implements [restore.Host]. It also sets Dead if the owner of a lock was a process on this machine that has
+// Inspect implements [hostapi.Host]. It also sets Dead if the owner of a lock was a process on this machine that has
 // ended.
-func (h *AgentHost) Inspect(ctx context.Context, req restore.InspectRequest) (restore.State, error) {
+func (h *AgentHost) Inspect(ctx context.Context, req hostapi.InspectRequest) (hostapi.State, error) {
 	r, err := h.sendRequest(ctx, request{Inspect: &req}, true)
 	if err != nil {
-		return restore.State{}, err
+		return hostapi.State{}, err
 	}
 	if r.State == nil {
-		return restore.State{}, fmt.Errorf("host %s: an answer without a state: it runs another version of "+
+		return hostapi.State{}, fmt.Errorf("host %s: an answer without a state: it runs another version of "+
 			"requorum", h.name)
 	}
 	if l := r.State.Lock; l != nil && !r.State.Dead {
@@ -155,12 +155,12 @@ func (h *AgentHost) Inspect(ctx context.Context, req restore.InspectRequest) (re
 	return *r.State, nil
 }
 
-// Apply implements [restore.Host].
-func (h *AgentHost) Apply(ctx context.Context, req restore.ApplyRequest) error {
+// Apply implements [hostapi.Host].
+func (h *AgentHost) Apply(ctx context.Context, req hostapi.ApplyRequest) error {
 	// A heartbeat is not repeated, because the next one follows soon.
-	_, err := h.sendRequest(ctx, request{Apply: &req}, req.Action != restore.ActBeat)
-	var host *restore.HostError
-	if req.Action != restore.ActLock || !errors.As(err, &host) || host.Code != restore.HostLocked || host.Lock == nil ||
+	_, err := h.sendRequest(ctx, request{Apply: &req}, req.Action != hostapi.ActBeat)
+	var host *hostapi.HostError
+	if req.Action != hostapi.ActLock || !errors.As(err, &host) || host.Code != hostapi.HostLocked || host.Lock == nil ||
 		host.Dead || !h.pool.Dead(*host.Lock) {
 		return err
 	}
@@ -174,8 +174,8 @@ func (h *AgentHost) Apply(ctx context.Context, req restore.ApplyRequest) error {
 	return err
 }
 
-// Fetch implements [restore.Host].
-func (h *AgentHost) Fetch(ctx context.Context, req restore.FetchRequest, w io.Writer) error {
+// Fetch implements [hostapi.Host].
+func (h *AgentHost) Fetch(ctx context.Context, req hostapi.FetchRequest, w io.Writer) error {
 	return h.WithLink(ctx, true, func(ctx context.Context, l *Link) error {
 		c, err := l.startRequest(ctx, request{Fetch: &req})
 		if err != nil {
@@ -186,10 +186,10 @@ func (h *AgentHost) Fetch(ctx context.Context, req restore.FetchRequest, w io.Wr
 	})
 }
 
-// Stage implements [restore.Host]. The database is packed once for all hosts, and each host receives it at its own
+// Stage implements [hostapi.Host]. The database is packed once for all hosts, and each host receives it at its own
 // speed. An interrupted transfer continues where it stopped: in this call if a new connection can be made, otherwise in
 // the next call.
-func (h *AgentHost) Stage(ctx context.Context, req restore.StageRequest, db io.Reader) error {
+func (h *AgentHost) Stage(ctx context.Context, req hostapi.StageRequest, db io.Reader) error {
 	name := "stage " + req.Member.Name
 	started := false
 	err := h.WithLink(ctx, true, func(ctx context.Context, l *Link) error {
@@ -211,14 +211,14 @@ func (h *AgentHost) Stage(ctx context.Context, req restore.StageRequest, db io.R
 			return err
 		} else if ok {
 			from = has.Size
-			h.progress(func(p restore.Progress) {
+			h.progress(func(p Progress) {
 				p.Say("%s continues after %d of %d MB that it has already", name, from/1e6, req.Size/1e6)
 			})
 		}
 		started = true
-		h.progress(func(p restore.Progress) { p.Start(name, req.Size-from) })
+		h.progress(func(p Progress) { p.Start(name, req.Size-from) })
 		return c.sendDatabase(ctx, a, from, func(n int64) {
-			h.progress(func(p restore.Progress) { p.Advance(name, n) })
+			h.progress(func(p Progress) { p.Advance(name, n) })
 		})
 	})
 	if started {
@@ -226,13 +226,13 @@ func (h *AgentHost) Stage(ctx context.Context, req restore.StageRequest, db io.R
 		if err != nil {
 			outcome = "stopped " + outcome
 		}
-		h.progress(func(p restore.Progress) { p.Done(name, outcome) })
+		h.progress(func(p Progress) { p.Done(name, outcome) })
 	}
 	return err
 }
 
 // progress calls f if progress is to be reported.
-func (h *AgentHost) progress(f func(restore.Progress)) {
+func (h *AgentHost) progress(f func(Progress)) {
 	if p := h.pool.Progress; p != nil {
 		f(p)
 	}

@@ -9,17 +9,17 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // waitingHost is a host whose Apply returns when its context ends.
 type waitingHost struct {
-	restore.Host
+	hostapi.Host
 	started chan struct{}
 	ended   chan error
 }
 
-func (h waitingHost) Apply(ctx context.Context, _ restore.ApplyRequest) error {
+func (h waitingHost) Apply(ctx context.Context, _ hostapi.ApplyRequest) error {
 	close(h.started)
 	<-ctx.Done()
 	h.ended <- context.Cause(ctx)
@@ -40,7 +40,7 @@ func TestLostCoordinator(t *testing.T) {
 				served := make(chan error, 1)
 				go func() { served <- serveAgent(t.Context(), r, io.Discard, host, "test") }()
 				f := &frameWriter{w: in}
-				if err := f.writeRequest(request{Apply: &restore.ApplyRequest{Action: restore.ActStop}}); err != nil {
+				if err := f.writeRequest(request{Apply: &hostapi.ApplyRequest{Action: hostapi.ActStop}}); err != nil {
 					t.Fatal(err)
 				}
 				<-host.started

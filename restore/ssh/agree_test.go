@@ -12,7 +12,7 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 
 	"github.com/requorum/requorum/internal/etcdtest/need"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // requorum logs in exactly if ssh does, apart from the differences in docs/setup/hosts.md.
@@ -78,7 +78,7 @@ func TestLoginAgreesWithSSH(t *testing.T) {
 			config := c.file("config", fill(test.config)+"GlobalKnownHostsFile none\nUpdateHostKeys no\n"+
 				"IdentityFile ~/none\nUserKnownHostsFile "+c.file("known_hosts", fill(test.known))+"\n")
 			_, h := c.newHost(test.server.addr, nil)
-			_, err := h.Inspect(t.Context(), restore.InspectRequest{})
+			_, err := h.Inspect(t.Context(), hostapi.InspectRequest{})
 			out, sshErr := exec.CommandContext(t.Context(), "ssh", "-F", config, "-o", "BatchMode=yes",
 				"ssh://tester@"+test.server.addr, "true").CombinedOutput()
 			if differs := (err == nil) != (sshErr == nil); differs != test.differs {

@@ -1,4 +1,4 @@
-// Package ssh implements [restore.Host] for members on other machines. A machine needs only an SSH server and a shell.
+// Package ssh implements [hostapi.Host] for members on other machines. A machine needs only an SSH server and a shell.
 // Unless the same build is installed there, the package copies the running program to a private directory. It checks
 // the sha256 of the program on each connection. The program runs [Serve], which executes each request with the same
 // code as on this machine. Without Options.KeepProgram, the copy is removed when the connection ends.
@@ -19,7 +19,7 @@ import (
 
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // Options define how to reach machines. With zero values it is as with ssh(1).
@@ -40,8 +40,8 @@ type Options struct {
 	SpoolDir string // for packed databases
 	// Dead reports whether the owner of a lock was a process on this machine that has ended. Other machines cannot know
 	// that.
-	Dead     func(restore.Lock) bool // nil: always false
-	Progress restore.Progress        // nil: no progress is reported
+	Dead     func(hostapi.Lock) bool // nil: always false
+	Progress Progress                // nil: no progress is reported
 	Log      *slog.Logger            // nil: nothing is logged
 }
 
@@ -72,7 +72,7 @@ func New(o Options) (*Hosts, error) {
 		o.Log = slog.New(slog.NewTextHandler(io.Discard, nil))
 	}
 	if o.Dead == nil {
-		o.Dead = func(restore.Lock) bool { return false }
+		o.Dead = func(hostapi.Lock) bool { return false }
 	}
 	if o.Progress == nil {
 		o.Progress = progress.Discard{}
@@ -128,7 +128,7 @@ func (hs *Hosts) Close() error {
 	return hs.pool.Close()
 }
 
-// A Host is one machine. It implements [restore.Host].
+// A Host is one machine. It implements [hostapi.Host].
 type Host struct {
 	hosts    *Hosts
 	url      string
@@ -136,7 +136,7 @@ type Host struct {
 	agents   *AgentHost
 }
 
-var _ restore.Host = (*Host)(nil)
+var _ hostapi.Host = (*Host)(nil)
 
 // String returns the URL of the machine.
 func (h *Host) String() string { return h.url }
@@ -165,23 +165,31 @@ func (h *Host) Output(ctx context.Context, command string) (line []byte, err err
 	return line, err
 }
 
-// Inspect implements [restore.Host]. It also sets Dead if the owner of a lock was a process on this machine that has
+// Inspect implements [hostapi.Host]. It also sets Dead if the owner of a lock was a process on this machine that has
 // ended.
-func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore.State, error) {
+func (h *Host) Inspect(ctx context.Context, req hostapi.InspectRequest) (hostapi.State, error) {
 	return h.agents.Inspect(ctx, req)
 }
 
-// Apply implements [restore.Host].
-func (h *Host) Apply(ctx context.Context, req restore.ApplyRequest) error {
+// Apply implements [hostapi.Host].
+func (h *Host) Apply(ctx context.Context, req hostapi.ApplyRequest) error {
 	return h.agents.Apply(ctx, req)
 }
 
-// Fetch implements [restore.Host].
-func (h *Host) Fetch(ctx context.Context, req restore.FetchRequest, w io.Writer) error {
+// Fetch implements [hostapi.Host].
+func (h *Host) Fetch(ctx context.Context, req hostapi.FetchRequest, w io.Writer) error {
 	return h.agents.Fetch(ctx, req, w)
 }
 
-// Stage implements [restore.Host]. An interrupted transfer continues where it stopped.
-func (h *Host) Stage(ctx context.Context, req restore.StageRequest, db io.Reader) error {
+// Stage implements [hostapi.Host]. An interrupted transfer continues where it stopped.
+func (h *Host) Stage(ctx context.Context, req hostapi.StageRequest, db io.Reader) error {
 	return h.agents.Stage(ctx, req, db)
+}
+
+// Progress receives the transfers to hosts. Its methods are called from several goroutines.
+type Progress interface {
+	Start(stage string, total int64) // bytes
+	Advance(stage string, n int64)
+	Done(stage, detail string)
+	Say(format string, args ...any) // a line between the stages
 }

@@ -17,13 +17,13 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
-func member(name, file string) restore.Member { return restore.Member{Name: name, DataDir: file} }
+func member(name, file string) hostapi.Member { return hostapi.Member{Name: name, DataDir: file} }
 
 // newDatabase returns a file of size random bytes and a request to stage it.
-func newDatabase(t *testing.T, size int) (*os.File, restore.StageRequest) {
+func newDatabase(t *testing.T, size int) (*os.File, hostapi.StageRequest) {
 	t.Helper()
 	content := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(content)
@@ -36,9 +36,9 @@ func newDatabase(t *testing.T, size int) (*os.File, restore.StageRequest) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { f.Close() })
-	sum := restore.NewChecksum()
+	sum := hostapi.NewChecksum()
 	_, _ = sum.Write(content)
-	return f, restore.StageRequest{Member: member("etcd1", filepath.Join(t.TempDir(), "arrived")), Run: "r1",
+	return f, hostapi.StageRequest{Member: member("etcd1", filepath.Join(t.TempDir(), "arrived")), Run: "r1",
 		Size: int64(size), Checksum: hex.EncodeToString(sum.Sum(nil))}
 }
 
@@ -69,27 +69,27 @@ func TestRequests(t *testing.T) {
 	if left := s.leftovers(); len(left) > 0 {
 		t.Errorf("Check left %v on the host", left)
 	}
-	state, err := h.Inspect(t.Context(), restore.InspectRequest{Member: member("etcd1", "")})
+	state, err := h.Inspect(t.Context(), hostapi.InspectRequest{Member: member("etcd1", "")})
 	if err != nil || state.Member != "etcd1" || state.Host != "other" || state.Dead {
 		t.Fatalf("Inspect: %+v, %v", state, err)
 	}
-	state, err = h.Inspect(t.Context(), restore.InspectRequest{Member: member("etcd1", ""), Run: "r1"})
+	state, err = h.Inspect(t.Context(), hostapi.InspectRequest{Member: member("etcd1", ""), Run: "r1"})
 	if err != nil || !state.Dead {
 		t.Errorf("the lock's owner has ended, which only this machine knows, but Dead is not set: %+v, %v", state, err)
 	}
 
-	apply := func(a restore.Action, run string) error {
-		return h.Apply(t.Context(), restore.ApplyRequest{Action: a, Member: member("etcd1", ""), Run: run})
+	apply := func(a hostapi.Action, run string) error {
+		return h.Apply(t.Context(), hostapi.ApplyRequest{Action: a, Member: member("etcd1", ""), Run: run})
 	}
-	if err := apply(restore.ActLock, "r1"); err != nil {
+	if err := apply(hostapi.ActLock, "r1"); err != nil {
 		t.Errorf("a lock whose owner has ended on this machine was not taken over: %v", err)
 	}
-	var locked *restore.HostError
-	if err := apply(restore.ActLock, "r2"); !errors.As(err, &locked) || locked.Code != restore.HostLocked ||
+	var locked *hostapi.HostError
+	if err := apply(hostapi.ActLock, "r2"); !errors.As(err, &locked) || locked.Code != hostapi.HostLocked ||
 		!locked.Dead || locked.Lock == nil || locked.Lock.Run != "r1" {
 		t.Errorf("the lock of another run: %v, not the host's own error with the lock", err)
 	}
-	if err := apply(restore.ActStart, "r1"); err == nil || !strings.Contains(err.Error(), "plainly wrong") ||
+	if err := apply(hostapi.ActStart, "r1"); err == nil || !strings.Contains(err.Error(), "plainly wrong") ||
 		!strings.Contains(err.Error(), s.addr) {
 		t.Errorf("an ordinary error arrived as %v", err)
 	}
@@ -117,16 +117,16 @@ func TestRequests(t *testing.T) {
 	}
 
 	var got bytes.Buffer
-	err = h.Fetch(t.Context(), restore.FetchRequest{Member: stage.Member}, &got)
+	err = h.Fetch(t.Context(), hostapi.FetchRequest{Member: stage.Member}, &got)
 	if err != nil || got.Len() != int(stage.Size) {
 		t.Errorf("Fetch: %d bytes, %v", got.Len(), err)
 	}
 	got.Reset()
-	err = h.Fetch(t.Context(), restore.FetchRequest{Member: stage.Member, Before: "r1", Staged: true}, &got)
+	err = h.Fetch(t.Context(), hostapi.FetchRequest{Member: stage.Member, Before: "r1", Staged: true}, &got)
 	if err != nil || got.String() != "staged by r1" {
 		t.Errorf("a rollback gets %d other bytes instead of the staged database: %v", got.Len(), err)
 	}
-	err = h.Fetch(t.Context(), restore.FetchRequest{Member: member("etcd1", "/nonexistent")}, io.Discard)
+	err = h.Fetch(t.Context(), hostapi.FetchRequest{Member: member("etcd1", "/nonexistent")}, io.Discard)
 	if !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a missing database is %v, not fs.ErrNotExist", err)
 	}
@@ -156,12 +156,12 @@ func TestCancelled(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}()
-	err := h.Apply(ctx, restore.ApplyRequest{Action: restore.ActStop, Member: member("etcd1", file), Run: "r1"})
+	err := h.Apply(ctx, hostapi.ApplyRequest{Action: hostapi.ActStop, Member: member("etcd1", file), Run: "r1"})
 	if err == nil || err.Error() != "changed my mind" {
 		t.Errorf("the request ended with %v, not with the cause", err)
 	}
 	waitFor(t, "the agent to end the request", func() bool { b, _ := os.ReadFile(file); return string(b) == "ended" })
-	if _, err := h.Inspect(t.Context(), restore.InspectRequest{Member: member("etcd1", "")}); err != nil {
+	if _, err := h.Inspect(t.Context(), hostapi.InspectRequest{Member: member("etcd1", "")}); err != nil {
 		t.Errorf("the next request: %v", err)
 	}
 }
@@ -174,7 +174,7 @@ func TestTransferContinues(t *testing.T) {
 	proxy := etcdtest.NewProxy(t, s.addr)
 	c.writeKnownHosts(&server{addr: proxy.Addr(), key: s.key})
 	_, h := c.newHost(proxy.Addr(), nil)
-	if _, err := h.Inspect(t.Context(), restore.InspectRequest{Member: member("etcd1", "")}); err != nil {
+	if _, err := h.Inspect(t.Context(), hostapi.InspectRequest{Member: member("etcd1", "")}); err != nil {
 		t.Fatal(err)
 	}
 	db, stage := newDatabase(t, 9<<20)
@@ -253,7 +253,7 @@ func TestLeftoverPrograms(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := h.Inspect(t.Context(), restore.InspectRequest{Member: member("etcd1", "")}); err != nil {
+	if _, err := h.Inspect(t.Context(), hostapi.InspectRequest{Member: member("etcd1", "")}); err != nil {
 		t.Fatal(err)
 	}
 	if s.installs() != 0 {
@@ -265,13 +265,13 @@ func TestLeftoverPrograms(t *testing.T) {
 
 	// A second coordinator uses the same program. So the first one does not remove it.
 	other, second := c.newHost(s.addr, nil)
-	if _, err := second.Inspect(t.Context(), restore.InspectRequest{Member: member("etcd1", "")}); err != nil {
+	if _, err := second.Inspect(t.Context(), hostapi.InspectRequest{Member: member("etcd1", "")}); err != nil {
 		t.Fatal(err)
 	}
 	if err := hosts.Close(); err != nil {
 		t.Fatal(err)
 	}
-	_, err = second.Inspect(t.Context(), restore.InspectRequest{Member: member("etcd1", "")})
+	_, err = second.Inspect(t.Context(), hostapi.InspectRequest{Member: member("etcd1", "")})
 	if err != nil || s.installs() != 0 {
 		t.Errorf("after the first coordinator left: %v, the program was installed %d times", err, s.installs())
 	}
@@ -286,7 +286,7 @@ func TestLeftoverPrograms(t *testing.T) {
 		t.Fatal(err)
 	}
 	third.programs[0].sum = strings.Repeat("0", 64)
-	_, err = h3.Inspect(t.Context(), restore.InspectRequest{Member: member("etcd1", "")})
+	_, err = h3.Inspect(t.Context(), hostapi.InspectRequest{Member: member("etcd1", "")})
 	if err == nil || !strings.Contains(err.Error(), "it arrived with sha256") {
 		t.Errorf("a damaged program: %v", err)
 	}
@@ -318,7 +318,7 @@ func TestOtherMachines(t *testing.T) {
 		uname(test.system, test.machine)
 		_, h := c.newHost(s.addr, nil)
 		for name, err := range map[string]error{"check": h.Check(t.Context()), "inspect": func() error {
-			_, err := h.Inspect(t.Context(), restore.InspectRequest{})
+			_, err := h.Inspect(t.Context(), hostapi.InspectRequest{})
 			return err
 		}()} {
 			if err == nil || !strings.Contains(err.Error(), test.want) && os.Getenv("GOARCH") == "" {
@@ -341,7 +341,7 @@ func TestOtherVersion(t *testing.T) {
 	s := startServer(t, c.key.PublicKey())
 	c.writeKnownHosts(s)
 	_, h := c.newHost(s.addr, func(o *Options) { o.Version = "v2" })
-	_, err := h.Inspect(t.Context(), restore.InspectRequest{})
+	_, err := h.Inspect(t.Context(), hostapi.InspectRequest{})
 	if err == nil || !strings.Contains(err.Error(), "is requorum test, this one is v2") {
 		t.Errorf("another version: %v", err)
 	}
@@ -353,7 +353,7 @@ func TestUnreachable(t *testing.T) {
 	addr := fmt.Sprintf("127.0.0.1:%d", etcdtest.FreePort(t))
 	_, h := c.newHost(addr, nil)
 	var lost *LostError
-	_, err := h.Inspect(t.Context(), restore.InspectRequest{})
+	_, err := h.Inspect(t.Context(), hostapi.InspectRequest{})
 	if !errors.As(err, &lost) || !strings.Contains(err.Error(), "ssh://tester@"+addr) {
 		t.Errorf("a port without a server: %v", err)
 	}

@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // Keep protects the program that a coordinator copied to this host from removal while the coordinator sends heartbeats.
@@ -23,7 +23,7 @@ func Keep(ctx context.Context, in io.Reader, out io.Writer, version string) erro
 
 // Serve runs an agent, which is the other end of [Host]: it reads a coordinator's requests from in, executes them on
 // host, and writes the results to out. It returns when in ends or no heartbeat arrives.
-func Serve(ctx context.Context, in io.Reader, out io.Writer, host restore.Host, version string) error {
+func Serve(ctx context.Context, in io.Reader, out io.Writer, host hostapi.Host, version string) error {
 	return serveAgent(ctx, in, out, host, version)
 }
 

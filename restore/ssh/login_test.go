@@ -17,7 +17,7 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 
 	"github.com/requorum/requorum/internal/etcdtest/need"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 func TestHostKeys(t *testing.T) {
@@ -44,7 +44,7 @@ func TestHostKeys(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			c.file("known_hosts", test.known)
 			_, h := c.newHost(s.addr, nil)
-			_, err := h.Inspect(t.Context(), restore.InspectRequest{})
+			_, err := h.Inspect(t.Context(), hostapi.InspectRequest{})
 			var wrong *HostKeyError
 			switch {
 			case test.want == "" && err != nil:
@@ -135,7 +135,7 @@ func TestLogin(t *testing.T) {
 	c.writeKnownHosts(s)
 	inspect := func(change func(*Options)) error {
 		_, h := c.newHost(s.addr, change)
-		_, err := h.Inspect(t.Context(), restore.InspectRequest{})
+		_, err := h.Inspect(t.Context(), hostapi.InspectRequest{})
 		return err
 	}
 	if err := inspect(nil); err == nil || !strings.Contains(err.Error(), "user tester is not let in") ||
@@ -204,7 +204,7 @@ func TestJump(t *testing.T) {
 		t.Errorf("a jump host that is not known: %v", err)
 	}
 	var fetched bytes.Buffer
-	if err := h.Fetch(t.Context(), restore.FetchRequest{Member: stage.Member}, &fetched); err == nil {
+	if err := h.Fetch(t.Context(), hostapi.FetchRequest{Member: stage.Member}, &fetched); err == nil {
 		t.Error("a database arrived through a jump host that is not known")
 	}
 }

@@ -22,7 +22,7 @@ import (
 	gossh "golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
 
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // TestMain also makes the test program the agent on hosts, and the program of ProxyCommand.
@@ -52,33 +52,33 @@ func TestMain(m *testing.M) {
 // fakeHost is the host on which the agent executes requests. The data dir of a member is the file of its database.
 type fakeHost struct{}
 
-func (fakeHost) Inspect(_ context.Context, req restore.InspectRequest) (restore.State, error) {
-	s := restore.State{Member: req.Member.Name, Host: "other", Place: restore.PlaceOld}
+func (fakeHost) Inspect(_ context.Context, req hostapi.InspectRequest) (hostapi.State, error) {
+	s := hostapi.State{Member: req.Member.Name, Host: "other", Place: hostapi.PlaceOld}
 	if req.Run != "" {
-		s.Lock = &restore.Lock{Run: req.Run, Token: "gone"}
+		s.Lock = &hostapi.Lock{Run: req.Run, Token: "gone"}
 	}
 	return s, nil
 }
 
-func (fakeHost) Apply(ctx context.Context, req restore.ApplyRequest) error {
+func (fakeHost) Apply(ctx context.Context, req hostapi.ApplyRequest) error {
 	switch {
-	case req.Action == restore.ActLock && req.Gone != "gone":
-		return fmt.Errorf("wrapped: %w", &restore.HostError{Code: restore.HostLocked, Member: req.Member.Name,
+	case req.Action == hostapi.ActLock && req.Gone != "gone":
+		return fmt.Errorf("wrapped: %w", &hostapi.HostError{Code: hostapi.HostLocked, Member: req.Member.Name,
 			What: "held",
-			Lock: &restore.Lock{Run: "r1", Token: "gone"}})
-	case req.Action == restore.ActStop:
+			Lock: &hostapi.Lock{Run: "r1", Token: "gone"}})
+	case req.Action == hostapi.ActStop:
 		if err := os.WriteFile(req.Member.DataDir, []byte("began"), 0o600); err != nil {
 			return err
 		}
 		<-ctx.Done()
 		return errors.Join(context.Cause(ctx), os.WriteFile(req.Member.DataDir, []byte("ended"), 0o600))
-	case req.Action == restore.ActStart:
+	case req.Action == hostapi.ActStart:
 		return errors.New("plainly wrong")
 	}
 	return nil
 }
 
-func (fakeHost) Stage(_ context.Context, req restore.StageRequest, db io.Reader) error {
+func (fakeHost) Stage(_ context.Context, req hostapi.StageRequest, db io.Reader) error {
 	if req.Token == "unwanted" {
 		return nil
 	}
@@ -93,12 +93,12 @@ func (fakeHost) Stage(_ context.Context, req restore.StageRequest, db io.Reader)
 		return err
 	}
 	defer f.Close()
-	sum := restore.NewChecksum()
+	sum := hostapi.NewChecksum()
 	n, err := io.Copy(sum, f)
 	if err != nil {
 		return err
 	}
-	from, err := db.(restore.Transfer).Resume(n, hex.EncodeToString(sum.Sum(nil)))
+	from, err := db.(hostapi.Transfer).Resume(n, hex.EncodeToString(sum.Sum(nil)))
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (fakeHost) Stage(_ context.Context, req restore.StageRequest, db io.Reader)
 	return err
 }
 
-func (fakeHost) Fetch(_ context.Context, req restore.FetchRequest, w io.Writer) error {
+func (fakeHost) Fetch(_ context.Context, req hostapi.FetchRequest, w io.Writer) error {
 	if req.Staged {
 		_, err := io.WriteString(w, "staged by "+req.Before)
 		return err
@@ -330,7 +330,7 @@ type client struct {
 	progress *progressLog
 }
 
-// A progressLog is a [restore.Progress] that keeps what was reported.
+// A progressLog is a [Progress] that keeps what was reported.
 type progressLog struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -384,7 +384,7 @@ func (c *client) writeKnownHosts(servers ...*server) {
 func (c *client) newHost(addr string, change func(*Options)) (*Hosts, *Host) {
 	c.t.Helper()
 	o := Options{Version: "test", SpoolDir: filepath.Join(c.home, "spool"), Progress: c.progress, NoSudo: true,
-		Dead: func(l restore.Lock) bool { return l.Token == "gone" }}
+		Dead: func(l hostapi.Lock) bool { return l.Token == "gone" }}
 	if change != nil {
 		change(&o)
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // TestCopyDoesNotCount shows that the time for copying the program is added to the limit of a request.
@@ -31,7 +31,7 @@ func TestCopyDoesNotCount(t *testing.T) {
 	ctx, cancel := timeout.Limit(t.Context(), time.Hour, nil)
 	defer cancel()
 	before, _ := ctx.Deadline()
-	if _, err := h.Inspect(ctx, restore.InspectRequest{}); err != nil {
+	if _, err := h.Inspect(ctx, hostapi.InspectRequest{}); err != nil {
 		t.Fatal(err)
 	}
 	if after, _ := ctx.Deadline(); after.Sub(before) < time.Second {
@@ -52,7 +52,7 @@ func TestCopyIsRepeated(t *testing.T) {
 	_, h := c.newHost(proxy.Addr(), nil)
 	done := make(chan error, 1)
 	go func() {
-		_, err := h.Inspect(t.Context(), restore.InspectRequest{})
+		_, err := h.Inspect(t.Context(), hostapi.InspectRequest{})
 		done <- err
 	}()
 	waitFor(t, "a second attempt", func() bool { return s.installs() > 1 || len(done) > 0 })
@@ -86,7 +86,7 @@ func TestHostWithFewTools(t *testing.T) {
 		}
 	}
 	_, h := c.newHost(s.addr, nil)
-	if _, err := h.Inspect(t.Context(), restore.InspectRequest{}); err != nil {
+	if _, err := h.Inspect(t.Context(), hostapi.InspectRequest{}); err != nil {
 		t.Error(err)
 	}
 }

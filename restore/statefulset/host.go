@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/kubeapi"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/ssh"
 )
 
-// A Host is the pod of a member with its volumes. It implements [restore.Host]: the API server stops and starts etcd,
+// A Host is the pod of a member with its volumes. It implements [hostapi.Host]: the API server stops and starts etcd,
 // and an agent in a helper pod does everything else.
 type Host struct {
 	set    *Set
@@ -67,7 +67,7 @@ func (h *Host) look(ctx context.Context) (t template, pod kubeapi.Object, err er
 
 // prepare adds the present state of the pod to a member. A helper on another node than the pod's would keep the volume
 // from it, and is replaced.
-func (h *Host) prepare(ctx context.Context, m *restore.Member) (template, error) {
+func (h *Host) prepare(ctx context.Context, m *hostapi.Member) (template, error) {
 	t, pod, err := h.look(ctx)
 	if err != nil {
 		return t, err
@@ -100,17 +100,17 @@ func (t template) lostClaims(ctx context.Context) (lost []kubeapi.Object, _ erro
 	return lost, nil
 }
 
-// Inspect implements [restore.Host].
-func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore.State, error) {
+// Inspect implements [hostapi.Host].
+func (h *Host) Inspect(ctx context.Context, req hostapi.InspectRequest) (hostapi.State, error) {
 	if req.ControlPlane {
-		return restore.State{}, nil
+		return hostapi.State{}, nil
 	}
 	t, err := h.prepare(ctx, &req.Member)
 	if err != nil {
-		return restore.State{}, err
+		return hostapi.State{}, err
 	}
 	lost, err := t.lostClaims(ctx)
-	s := restore.State{Member: req.Member.Name, Place: restore.PlaceOld, DataDir: req.Member.DataDir}
+	s := hostapi.State{Member: req.Member.Name, Place: hostapi.PlaceOld, DataDir: req.Member.DataDir}
 	switch {
 	case err != nil:
 	case lost == nil:
@@ -118,7 +118,7 @@ func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore
 	case len(lost) < len(t.object.Parts("spec", "volumeClaimTemplates")):
 		err = fmt.Errorf("claim %s is lost, and another claim of the pod may have data: create it", lost[0].Name())
 	default:
-		s.Problems = []restore.Problem{{Check: "statefulset", Warn: true,
+		s.Problems = []hostapi.Problem{{Check: "statefulset", Warn: true,
 			Detail: "claim " + lost[0].Name() + " does not exist, and is created with a new volume"}}
 	}
 	if req.End && err == nil {
@@ -133,11 +133,11 @@ func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore
 	return s, err
 }
 
-// Apply implements [restore.Host]. The agent gets each action first, so that only the owner of the lock changes a pod,
+// Apply implements [hostapi.Host]. The agent gets each action first, so that only the owner of the lock changes a pod,
 // and the journal has the intent.
-func (h *Host) Apply(ctx context.Context, req restore.ApplyRequest) error {
+func (h *Host) Apply(ctx context.Context, req hostapi.ApplyRequest) error {
 	t, err := h.prepare(ctx, &req.Member)
-	if err == nil && req.Action == restore.ActLock {
+	if err == nil && req.Action == hostapi.ActLock {
 		err = t.createClaims(ctx)
 	}
 	if err == nil {
@@ -147,45 +147,45 @@ func (h *Host) Apply(ctx context.Context, req restore.ApplyRequest) error {
 		return err
 	}
 	switch req.Action {
-	case restore.ActLock:
+	case hostapi.ActLock:
 		return t.protect(ctx)
-	case restore.ActInhibit:
+	case hostapi.ActInhibit:
 		h.isStarted.Store(false)
 		return t.hold(ctx)
-	case restore.ActStop:
+	case hostapi.ActStop:
 		if err = t.stop(ctx); err == nil {
 			_, err = h.prepare(ctx, &req.Member)
 		}
 		if err == nil {
 			err = h.agents.Apply(ctx, req) // which now records the end
 		}
-	case restore.ActAllow: // a new member stays held until its start
-		var s restore.State
-		s, err = h.agents.Inspect(ctx, restore.InspectRequest{Member: req.Member, Run: req.Run})
-		if err == nil && s.Place == restore.PlaceOld {
+	case hostapi.ActAllow: // a new member stays held until its start
+		var s hostapi.State
+		s, err = h.agents.Inspect(ctx, hostapi.InspectRequest{Member: req.Member, Run: req.Run})
+		if err == nil && s.Place == hostapi.PlaceOld {
 			err = t.release(ctx, false)
 		}
-	case restore.ActStart:
+	case hostapi.ActStart:
 		h.isStarted.Store(true)
 		return t.release(ctx, true)
-	case restore.ActBeat: // an operator's answer to zero replicas can arrive after the start
+	case hostapi.ActBeat: // an operator's answer to zero replicas can arrive after the start
 		if h.isStarted.Load() {
 			_ = t.scaleUp(ctx, false) // the next beat tries again
 		}
-	case restore.ActUnlock:
+	case hostapi.ActUnlock:
 		return t.unprotect(ctx)
 	}
 	return err
 }
 
 // missingRights returns what a restore needs after the plan, and this user may not do.
-func (t template) missingRights(ctx context.Context) (problems []restore.Problem) {
+func (t template) missingRights(ctx context.Context) (problems []hostapi.Problem) {
 	for _, right := range []kubeapi.Object{{"verb": "patch", "group": "apps", "resource": "statefulsets", "name": t.Name},
 		{"verb": "patch", "resource": "pods", "name": t.pod}, {"verb": "delete", "resource": "pods", "name": t.pod}} {
 		review, _ := t.api.Create(ctx, kubeapi.Path("authorization.k8s.io/v1", "selfsubjectaccessreviews", "", ""),
 			kubeapi.Object{}.Set(right.Set(t.Namespace, "namespace"), "spec", "resourceAttributes")) // else it is unknown
 		if review.Field("status", "allowed") == false {
-			problems = append(problems, restore.Problem{Check: "rights", Detail: fmt.Sprintf(
+			problems = append(problems, hostapi.Problem{Check: "rights", Detail: fmt.Sprintf(
 				"you may not %s %s/%s; the Helm chart has a Role for restores", right["verb"], right["resource"], right["name"])})
 		}
 	}
@@ -203,16 +203,16 @@ func (t template) createClaims(ctx context.Context) error {
 	return err
 }
 
-// Stage implements [restore.Host].
-func (h *Host) Stage(ctx context.Context, req restore.StageRequest, db io.Reader) error {
+// Stage implements [hostapi.Host].
+func (h *Host) Stage(ctx context.Context, req hostapi.StageRequest, db io.Reader) error {
 	if _, err := h.prepare(ctx, &req.Member); err != nil {
 		return err
 	}
 	return h.agents.Stage(ctx, req, db)
 }
 
-// Fetch implements [restore.Host].
-func (h *Host) Fetch(ctx context.Context, req restore.FetchRequest, w io.Writer) error {
+// Fetch implements [hostapi.Host].
+func (h *Host) Fetch(ctx context.Context, req hostapi.FetchRequest, w io.Writer) error {
 	t, err := h.prepare(ctx, &req.Member)
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/kubeapi"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // Options name a StatefulSet.
@@ -95,7 +95,7 @@ func (v view) pods() (names []string) {
 }
 
 // Members returns the members as the template of the pods describes them.
-func (s *Set) Members(ctx context.Context) (members []restore.Member, _ error) {
+func (s *Set) Members(ctx context.Context) (members []hostapi.Member, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	v, err := s.read(ctx)

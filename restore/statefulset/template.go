@@ -15,7 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/kubeapi"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 )
 
 // A template is how one pod of the set runs etcd.
@@ -106,9 +106,9 @@ func findFlags(script string) []string {
 }
 
 // member returns the member without its host.
-func (t template) member() (restore.Member, error) {
+func (t template) member() (hostapi.Member, error) {
 	set := t.settings
-	m := restore.Member{Name: cmp.Or(set["name"], t.pod), DataDir: set["data-dir"], WALDir: set["wal-dir"],
+	m := hostapi.Member{Name: cmp.Or(set["name"], t.pod), DataDir: set["data-dir"], WALDir: set["wal-dir"],
 		PeerURL: t.ownURL(set.List("initial-advertise-peer-urls")), ClientURL: t.ownURL(set.List("advertise-client-urls"))}
 	peer, _ := url.Parse(m.PeerURL)
 	if m.PeerURL == "" || !path.IsAbs(m.DataDir) {
@@ -166,9 +166,9 @@ func findNamed(items []kubeapi.Object, name string) kubeapi.Object {
 }
 
 // problems returns what a person must know before the pods are stopped.
-func (t template) problems() (all []restore.Problem) {
+func (t template) problems() (all []hostapi.Problem) {
 	add := func(warn bool, detail string) {
-		all = append(all, restore.Problem{Check: "statefulset", Detail: detail, Warn: warn})
+		all = append(all, hostapi.Problem{Check: "statefulset", Detail: detail, Warn: warn})
 	}
 	if slices.Contains([]string{"yes", "true", "1"}, strings.ToLower(t.env["ETCD_DISASTER_RECOVERY"])) {
 		add(false, "with ETCD_DISASTER_RECOVERY, its start script would replace the restored data: switch that off")
@@ -177,7 +177,7 @@ func (t template) problems() (all []restore.Problem) {
 		add(true, "whenScaled is Delete; it is set to Retain meanwhile")
 	}
 	if t.container.Field("lifecycle", "preStop") != nil {
-		all = append(all, restore.Problem{Check: kube.HookCheck, Warn: true,
+		all = append(all, hostapi.Problem{Check: kube.HookCheck, Warn: true,
 			Detail: "it may remove the member from the old cluster, which a rollback does not undo"})
 	}
 	return all

@@ -18,7 +18,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setting"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/summary"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -107,7 +107,7 @@ func PrintBackup(a *cli.App, result backup.Result, err error) error {
 		cluster = ""
 	}
 	fmt.Fprintf(a.Prose(a.Out), "%stook backup %s at revision %d: %s, %s%s, %s\n", cluster, m.ID, m.Revision,
-		restore.FormatKeys(m.Keys), catalog.Size(storedBytes(m)), describePlace(a, result.Stores), sealed)
+		summary.FormatKeys(m.Keys), catalog.Size(storedBytes(m)), describePlace(a, result.Stores), sealed)
 	return err
 }
 

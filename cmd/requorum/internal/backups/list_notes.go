@@ -8,7 +8,7 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/summary"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -32,7 +32,7 @@ func explainNotes(a *cli.App, rows []listed, layout listLayout) {
 			end = ", kept until " + r.SavedUntil.Format("Jan 2")
 		}
 		a.PrintNote("%s is %s: %s, saved at %s%s", r.ID, what, message.SafeLine(r.SavedFor),
-			restore.FormatMoment(r.Time, cli.Now()), end)
+			summary.FormatMoment(r.Time, cli.Now()), end)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/history"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/summary"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -155,9 +155,9 @@ func describeNewestTimes(ranges catalog.Ranges, now time.Time) (texts []string) 
 	// The exact end of a range that still grows would look like a lag.
 	last, r := len(shown)-1, shown[len(shown)-1]
 	if isNewest := !lacksDuration(ranges[len(ranges)-1]); isNewest && now.Sub(r.Until) <= usualDelay {
-		texts[last] = "any time from " + restore.FormatMoment(r.From, now) + " until a few seconds ago"
+		texts[last] = "any time from " + summary.FormatMoment(r.From, now) + " until a few seconds ago"
 	} else {
-		texts[last] += " (" + restore.FormatAgo(r.Until, now) + ")"
+		texts[last] += " (" + summary.FormatAgo(r.Until, now) + ")"
 	}
 	return texts
 }
@@ -165,5 +165,5 @@ func describeNewestTimes(ranges catalog.Ranges, now time.Time) (texts []string) 
 func lacksDuration(r catalog.Range) bool { return r.From.IsZero() || !r.From.Before(r.Until) }
 
 func describeTimes(r catalog.Range, now time.Time) string {
-	return fmt.Sprintf("any time from %s to %s", restore.FormatMoment(r.From, now), restore.FormatMoment(r.Until, now))
+	return fmt.Sprintf("any time from %s to %s", summary.FormatMoment(r.From, now), summary.FormatMoment(r.Until, now))
 }

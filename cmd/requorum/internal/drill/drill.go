@@ -18,7 +18,7 @@ import (
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/summary"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -99,7 +99,7 @@ func runDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, na
 	r := cluster.DrillRequest{At: f.at, LostAt: lostAt, Compare: f.compare, Plan: f.dryRun,
 		Checks: check.ForDrill{Cluster: c}, Progress: env.Reporter}
 	if !env.Quiet {
-		r.Progress = restore.DrillSummary{Summary: &restore.Summary{Reporter: env.Reporter, Out: env.Prose(env.Err)}}
+		r.Progress = summary.DrillWriter{Writer: &summary.Writer{Reporter: env.Reporter, Out: env.Prose(env.Err)}}
 	}
 
 	var report drills.Report
@@ -143,7 +143,7 @@ func showPlannedDrill(env *wiring.Env, c *cluster.Cluster, r drills.Report) erro
 		return env.PrintJSON(r)
 	}
 	fmt.Fprintf(env.Out, "would restore backup %s of %s (revision %d, %s, %s) in a sandbox below %s: etcd %s, %s\n",
-		r.Source.ID, r.Source.Time.Format(time.RFC3339), r.Source.Revision, restore.FormatKeys(r.Source.Keys),
+		r.Source.ID, r.Source.Time.Format(time.RFC3339), r.Source.Revision, summary.FormatKeys(r.Source.Keys),
 		catalog.Size(r.Source.Bytes), c.Config.SpoolDir, r.Versions.Etcd, r.Settings.Program)
 	for _, s := range r.Steps {
 		for _, e := range s.Evidence {

@@ -16,7 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/summary"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -65,7 +65,7 @@ func showDrill(env *wiring.Env, c *cluster.Cluster, r drills.Report) {
 	}
 	if asked, _ := history.ParseRef(r.Source.Asked, r.Started.Local()); !asked.Moment.IsZero() {
 		verdict += fmt.Sprintf(", for revision %d, the last known state at %s", r.Source.Revision,
-			restore.FormatMoment(asked.Moment, cli.Now()))
+			summary.FormatMoment(asked.Moment, cli.Now()))
 	} else if asked.Revision > r.Source.Revision {
 		verdict += fmt.Sprintf(", for revision %d, NOT for revision %d", r.Source.Revision, asked.Revision)
 	}
@@ -127,8 +127,8 @@ func (w drillWriter) readiness() {
 func (w drillWriter) summary() {
 	source := ""
 	if s := w.Source; s.ID != "" {
-		source = fmt.Sprintf(" with backup %s of %s (%s)", s.ID, restore.FormatMoment(s.Time, cli.Now()),
-			restore.FormatKeys(s.Keys))
+		source = fmt.Sprintf(" with backup %s of %s (%s)", s.ID, summary.FormatMoment(s.Time, cli.Now()),
+			summary.FormatKeys(s.Keys))
 	}
 	if n := w.Source.Captured; n > 0 {
 		source += " and " + catalog.Count(n, "later revision")
@@ -153,7 +153,7 @@ func (w drillWriter) summary() {
 	}
 	if c := w.Compared; c != nil {
 		w.line("  compared  the running cluster is %s ahead, with %s; the hash is %s: %s",
-			catalog.Count(c.Behind, "revision"), restore.FormatKeys(c.Keys), c.Hash, c.Why)
+			catalog.Count(c.Behind, "revision"), summary.FormatKeys(c.Keys), c.Hash, c.Why)
 	}
 }
 

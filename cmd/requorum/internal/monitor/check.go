@@ -21,7 +21,7 @@ import (
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/summary"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -198,7 +198,7 @@ func describeBackups(c *check.Result) string {
 	case c.Serving == decide.QuorumYes:
 		return last + ", newest changes not saved yet (normal for a few seconds)"
 	}
-	return last + ", changes saved until " + restore.FormatMoment(c.Capture.StoredUntil, cli.Now())
+	return last + ", changes saved until " + summary.FormatMoment(c.Capture.StoredUntil, cli.Now())
 }
 
 // showVerdict prints the first line of a result. Monitoring systems read only this line, so in a pipe it also names

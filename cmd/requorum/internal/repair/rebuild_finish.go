@@ -21,6 +21,7 @@ import (
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/repair"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/setup"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -93,7 +94,7 @@ func (b *rebuildRun) refuseOtherCluster() error {
 func (b *rebuildRun) complete(ctx context.Context) (err error) {
 	r, wait := b.run, time.Duration(0)
 	if b.note.HasNewMachines {
-		if err := b.onMembers(ctx, restore.ActEnable, ""); err != nil {
+		if err := b.onMembers(ctx, hostapi.ActEnable, ""); err != nil {
 			return err
 		}
 		if err := b.awaitInstaller(ctx); err != nil {
@@ -147,12 +148,12 @@ func (b *rebuildRun) awaitInstaller(ctx context.Context) error {
 }
 
 // findUninstalled returns the machines of an external control plane, and those of them that have no API server.
-func (b *rebuildRun) findUninstalled(ctx context.Context) (all, uninstalled []restore.Placed, err error) {
+func (b *rebuildRun) findUninstalled(ctx context.Context) (all, uninstalled []hostapi.Placed, err error) {
 	r := b.run
 	if all, err = r.Place(r.Settings.ControlPlaneMachines()); err != nil {
 		return nil, nil, err
 	}
-	all = slices.DeleteFunc(all, func(m restore.Placed) bool { return slices.Contains(r.gone, m.Name) })
+	all = slices.DeleteFunc(all, func(m hostapi.Placed) bool { return slices.Contains(r.gone, m.Name) })
 	uninstalled, err = repair.FindUninstalled(ctx, all)
 	return all, uninstalled, err
 }

@@ -19,7 +19,8 @@ import (
 	"github.com/requorum/requorum/internal/network"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/repair"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
+	"github.com/requorum/requorum/restore/summary"
 	"github.com/requorum/requorum/setup"
 )
 
@@ -333,9 +334,9 @@ func (b *rebuildRun) gather(ctx context.Context) (repair.RebuildFacts, error) {
 }
 
 // members returns those that --gone does not give up.
-func (b *rebuildRun) members() ([]restore.Placed, error) {
+func (b *rebuildRun) members() ([]hostapi.Placed, error) {
 	members, err := b.run.MemberHosts()
-	return slices.DeleteFunc(members, func(m restore.Placed) bool { return slices.Contains(b.run.gone, m.Name) }), err
+	return slices.DeleteFunc(members, func(m hostapi.Placed) bool { return slices.Contains(b.run.gone, m.Name) }), err
 }
 
 func (b *rebuildRun) requireSecrets() error {
@@ -452,7 +453,7 @@ func (b *rebuildRun) describeRestore(ctx context.Context, plan repair.RebuildPla
 		return "restore etcd from its newest backup"
 	}
 	return fmt.Sprintf("restore etcd from backup %s (%s) and any later writes", newest.ID,
-		restore.FormatAgo(newest.Time, cli.Now()))
+		summary.FormatAgo(newest.Time, cli.Now()))
 }
 
 // confirmOldMachines returns an error unless flags or a person give the needed answers.
@@ -490,7 +491,7 @@ func (b *rebuildRun) take(ctx context.Context, step repair.RebuildStep, plan rep
 		}
 		return r.runCommand(ctx, b.cause, files.Command.With(switches...))
 	case repair.RunKubeadm:
-		return b.onMembers(ctx, restore.ActInstall, "kubeadm init has run")
+		return b.onMembers(ctx, hostapi.ActInstall, "kubeadm init has run")
 	}
 
 	remedy := diagnosis.Remedy{Action: diagnosis.Restore, Cluster: r.Settings.Name, Gone: r.gone,
@@ -515,7 +516,7 @@ func (b *rebuildRun) take(ctx context.Context, step repair.RebuildStep, plan rep
 }
 
 // onMembers does an action on the machines of all members, and prints its result.
-func (b *rebuildRun) onMembers(ctx context.Context, action restore.Action, result string) error {
+func (b *rebuildRun) onMembers(ctx context.Context, action hostapi.Action, result string) error {
 	members, err := b.members()
 	if err == nil {
 		err = repair.ApplyOnHosts(ctx, members, action)

@@ -21,7 +21,7 @@ import (
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/repair/defrag"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -181,7 +181,7 @@ func freeBytes(ctx context.Context, t *wiring.Target, name string) (int64, error
 	if err != nil {
 		return 0, err
 	}
-	state, err := host.Inspect(ctx, restore.InspectRequest{Member: t.Settings.Members[i].Restored(), Deep: true})
+	state, err := host.Inspect(ctx, hostapi.InspectRequest{Member: t.Settings.Members[i].Restored(), Deep: true})
 	if err == nil && (!state.Exists || state.Device == "") {
 		err = fmt.Errorf("its data dir %s cannot be read", state.DataDir)
 	}

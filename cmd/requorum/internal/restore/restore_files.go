@@ -23,6 +23,7 @@ import (
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/files"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -165,22 +166,22 @@ func mindRestore(ctx context.Context, t *wiring.Target, backups kube.Backups, fi
 }
 
 // placeFileMachines returns the machines that get the files.
-func placeFileMachines(t *wiring.Target, f wiring.RestoreFlags) ([]restore.Placed, error) {
+func placeFileMachines(t *wiring.Target, f wiring.RestoreFlags) ([]hostapi.Placed, error) {
 	if t.Settings.Distribution != "" { // it has no members, and needs its files on the server that restores
-		return t.Place([]config.Member{{Name: cluster.Hostname(), Host: restore.HostLocal}})
+		return t.Place([]config.Member{{Name: cluster.Hostname(), Host: hostapi.HostLocal}})
 	}
 	machines, err := t.Place(t.Settings.FileMachines())
 	if err != nil {
 		return nil, err
 	}
 	isMachine := func(name string) bool {
-		return slices.ContainsFunc(machines, func(m restore.Placed) bool { return m.Name == name })
+		return slices.ContainsFunc(machines, func(m hostapi.Placed) bool { return m.Name == name })
 	}
 	members := slices.DeleteFunc(slices.Clone(f.Without), isMachine)
 	if err := t.ValidateRestore(cluster.RestoreRequest{Without: members}); err != nil {
 		return nil, err
 	}
-	machines = slices.DeleteFunc(machines, func(m restore.Placed) bool { return slices.Contains(f.Without, m.Name) })
+	machines = slices.DeleteFunc(machines, func(m hostapi.Placed) bool { return slices.Contains(f.Without, m.Name) })
 	if len(machines) == 0 {
 		return nil, message.Usage("every machine is left out with --without")
 	}

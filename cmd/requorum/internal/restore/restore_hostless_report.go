@@ -14,6 +14,8 @@ import (
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/datadir"
+	"github.com/requorum/requorum/restore/hostapi"
+	"github.com/requorum/requorum/restore/summary"
 )
 
 // written is the JSON contract of restore --data-dir.
@@ -115,7 +117,7 @@ func (c hostlessCall) lastCommand(t *wiring.Target, decision string) message.Com
 }
 
 // hostCommand returns the command that writes the data dir of a member.
-func (c hostlessCall) hostCommand(result datadir.Result, m restore.Member) string {
+func (c hostlessCall) hostCommand(result datadir.Result, m hostapi.Member) string {
 	members := result.Plan.Members
 	words := []string{"requorum", "restore", "--decision", result.Decision, "--name", m.Name,
 		"--data-dir", dirOfMember(c.dataDir, m, members)}
@@ -127,17 +129,17 @@ func (c hostlessCall) hostCommand(result datadir.Result, m restore.Member) strin
 
 // dirOfMember returns the directory that a member probably has, if another one has dir. A directory that is named after
 // a member, such as m1.etcd, changes its name. Members on one host get a directory each.
-func dirOfMember(dir string, m restore.Member, all []restore.Member) string {
+func dirOfMember(dir string, m hostapi.Member, all []hostapi.Member) string {
 	parts := strings.Split(dir, string(filepath.Separator))
 	for i, part := range slices.Backward(parts) {
 		name := strings.TrimSuffix(part, ".etcd")
-		if slices.ContainsFunc(all, func(other restore.Member) bool { return other.Name == name }) {
+		if slices.ContainsFunc(all, func(other hostapi.Member) bool { return other.Name == name }) {
 			parts[i] = m.Name + strings.TrimPrefix(part, name)
 			return strings.Join(parts, string(filepath.Separator))
 		}
 	}
 
-	sharesHost := func(other restore.Member) bool { return other.Name != m.Name && hostOf(other) == hostOf(m) }
+	sharesHost := func(other hostapi.Member) bool { return other.Name != m.Name && hostOf(other) == hostOf(m) }
 	if slices.ContainsFunc(all, sharesHost) {
 		return filepath.Join(dir, m.Name)
 	}
@@ -145,7 +147,7 @@ func dirOfMember(dir string, m restore.Member, all []restore.Member) string {
 }
 
 // hostOf returns the host in the first peer URL of a member.
-func hostOf(m restore.Member) string {
+func hostOf(m hostapi.Member) string {
 	first, _, _ := strings.Cut(m.PeerURL, ",")
 	u, err := url.Parse(first)
 	if err != nil {
@@ -156,7 +158,7 @@ func hostOf(m restore.Member) string {
 
 func describeDataDir(r datadir.Result) string {
 	text := fmt.Sprintf("Restored %s for member %q into the directory %s, owned by %s.",
-		restore.FormatKeys(r.Plan.Prepared.Keys), r.Member, r.DataDir, r.Owner)
+		summary.FormatKeys(r.Plan.Prepared.Keys), r.Member, r.DataDir, r.Owner)
 	if r.Owner == "root" { // nothing has shown the user of etcd
 		text += "\nIf etcd runs as another user, change the owner with chown -R."
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/setup"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -179,7 +179,7 @@ func checkConfigTo(ctx context.Context, env *wiring.Env, depth checkDepth) error
 				*cl = *t.Settings // so that its pods are checked
 				return setup.CheckedCluster{Target: check.TargetOf(t.Cluster),
 					ProbeDrills: t.ProbeDrills,
-					Host:        func(m config.Member) (restore.Host, error) { return t.Host(m, nil) }}
+					Host:        func(m config.Member) (hostapi.Host, error) { return t.Host(m, nil) }}
 			},
 			Say: func(format string, args ...any) { narrate(env, format, args...) },
 			Report: func(cluster string, f message.Finding) {

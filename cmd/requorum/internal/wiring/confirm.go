@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/summary"
 )
 
 // AskName asks a person to type the name of the cluster, and reports whether the answer was right. It asks again after
@@ -94,7 +95,7 @@ func (t *Target) Narrate() {
 	case t.JSON():
 		out = t.Err
 	}
-	t.Summary = &restore.Summary{Reporter: t.Reporter, Out: t.Prose(out), Now: cli.Now(),
+	t.Summary = &summary.Writer{Reporter: t.Reporter, Out: t.Prose(out), Now: cli.Now(),
 		Undo: t.Mention("rollback", t.Settings.Name), Shorten: t.Shorten, SeenUntil: t.Queue().SeenUntil}
 	t.Progress = t.Summary
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/summary"
 )
 
 // A Target is a cluster together with the terminal of its command.
@@ -16,7 +17,7 @@ type Target struct {
 	*cluster.Cluster
 	Reporter *progress.Reporter
 	Progress restore.Progress // of restores, if it is not the reporter
-	Summary  *restore.Summary // see Narrate; nil for other commands
+	Summary  *summary.Writer  // see Narrate; nil for other commands
 }
 
 // Bridge returns a cluster with the terminal of env, or nil.

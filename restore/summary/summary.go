@@ -1,4 +1,9 @@
-package restore
+// Package summary writes the default output of a restore, a rollback or a replacement: what will happen, what has
+// happened, and the result.
+//
+// It leaves out only what has passed. Every warning, doubt, note and failed check is written once, without its
+// background. The Go names can change.
+package summary
 
 import (
 	"cmp"
@@ -11,19 +16,15 @@ import (
 
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
+	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
-
-// The code in summary*.go writes the default output of restores: what will happen, what has happened, and the result.
-//
-// It leaves out only what has passed. Every warning, doubt, note and failed check is written once, without its
-// background.
 
 // few is the number of agents up to which each has a line of its own.
 const few = 3
 
-// A Summary describes one restore, rollback or replacement. It is the [restore.Progress] of the run.
-type Summary struct {
+// A Writer describes one restore, rollback or replacement. It is the [restore.Progress] of the run.
+type Writer struct {
 	*progress.Reporter           // for bars and waits; can be nil
 	Out                io.Writer // it wraps the lines
 	Now                time.Time // in the zone of the reader
@@ -39,7 +40,7 @@ type Summary struct {
 	// SeenUntil returns until when a stored state is known to have been the newest one. It can be nil.
 	SeenUntil func(stored catalog.Moment) time.Time
 
-	plan      Plan
+	plan      restore.Plan
 	resumes   bool
 	unstarted string    // why a rollback has started no member, for the last line
 	since     time.Time // when the last step ended
@@ -52,14 +53,14 @@ type Summary struct {
 }
 
 // line writes a line above the bars, unless it was written before.
-func (w *Summary) line(format string, args ...any) {
+func (w *Writer) line(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); text == "" || w.isNew(text) {
 		w.Aside(func() { message.SafeLinef(w.Out, "%s", text) })
 	}
 }
 
 // isNew reports whether it is called with a text for the first time.
-func (w *Summary) isNew(text string) bool {
+func (w *Writer) isNew(text string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.written == nil {
@@ -71,19 +72,19 @@ func (w *Summary) isNew(text string) bool {
 }
 
 // areGone reports whether the caller has said of all these members that they are given up.
-func (w *Summary) areGone(members []string) bool {
+func (w *Writer) areGone(members []string) bool {
 	return !slices.ContainsFunc(members, func(name string) bool { return !slices.Contains(w.Gone, name) })
 }
 
 // Note writes notes of the run.
-func (w *Summary) Note(notes ...string) {
+func (w *Writer) Note(notes ...string) {
 	for _, note := range notes {
 		w.Warn(progress.FailureNote{Text: cmp.Or(w.plan.ShortNotes[note], note), Err: w.plan.ErrorOfNote(note)})
 	}
 }
 
 // Warn writes a note, unless it was written before.
-func (w *Summary) Warn(note progress.FailureNote) {
+func (w *Writer) Warn(note progress.FailureNote) {
 	if !w.isNew(note.Text) {
 		return
 	}
@@ -127,12 +128,12 @@ func title(agent string) string {
 
 func join(items []string) string { return strings.Join(items, ", ") }
 
-// A DrillSummary is the progress of the restore in a drill. It shows only warnings and waits, because the report of the
+// A DrillWriter is the progress of the restore in a drill. It shows only warnings and waits, because the report of the
 // drill has the rest.
-type DrillSummary struct{ *Summary }
+type DrillWriter struct{ *Writer }
 
 // Begin writes the warnings of the plan.
-func (d DrillSummary) Begin(p Plan, _ bool) {
+func (d DrillWriter) Begin(p restore.Plan, _ bool) {
 	d.checks(slices.DeleteFunc(slices.Clone(p.Checks), func(c message.Finding) bool {
 		return c.Severity != message.Warning
 	}))
@@ -140,4 +141,4 @@ func (d DrillSummary) Begin(p Plan, _ bool) {
 }
 
 // Done implements [restore.Progress].
-func (d DrillSummary) Done(stage, detail string) { d.Reporter.Done(stage, detail) }
+func (d DrillWriter) Done(stage, detail string) { d.Reporter.Done(stage, detail) }

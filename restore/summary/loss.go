@@ -1,15 +1,16 @@
-package restore
+package summary
 
 import (
 	"time"
 
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
 // describeLoss writes which writes a plan loses, and what speaks against its source.
-func (w *Summary) describeLoss(p Plan) {
+func (w *Writer) describeLoss(p restore.Plan) {
 	loss := p.Loss()
 	switch loss.Extent {
 	case decide.AllKeys:
@@ -44,7 +45,7 @@ func (w *Summary) describeLoss(p Plan) {
 
 // describeLaterWrites writes where a source ends, with the time if that is exact. The time of a source is not called
 // that of its last write, because it is earlier if the capture has received the write late.
-func (w *Summary) describeLaterWrites(s Source) {
+func (w *Writer) describeLaterWrites(s restore.Source) {
 	isNewestStored := s.Kind == "store" && !s.Past && !s.Time.IsZero()
 	switch until := w.savedUntil(s); {
 	case !isNewestStored && s.Captured == 0:
@@ -57,7 +58,7 @@ func (w *Summary) describeLaterWrites(s Source) {
 }
 
 // savedUntil returns the last time at which a source is known to have had all writes.
-func (w *Summary) savedUntil(s Source) time.Time {
+func (w *Writer) savedUntil(s restore.Source) time.Time {
 	if w.SeenUntil == nil || w.plan.Request.At != "" {
 		return s.Time
 	}
@@ -65,7 +66,7 @@ func (w *Summary) savedUntil(s Source) time.Time {
 }
 
 // describeEffect writes what the comparison has found.
-func (w *Summary) describeEffect(loss decide.Loss) {
+func (w *Writer) describeEffect(loss decide.Loss) {
 	e := loss.Effect
 	switch {
 	case e == nil:

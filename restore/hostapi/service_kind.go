@@ -1,4 +1,4 @@
-package restore
+package hostapi
 
 import (
 	"strings"
@@ -74,8 +74,6 @@ func (k ServiceKind) Properties() ServiceProperties { return properties[k] }
 
 // Kind returns which kind of service the fields describe. The service of a member in a StatefulSet is empty outside of
 // a request to its host, so prefer [Member.ServiceKind].
-//
-// Kind is for requorum's own commands.
 func (s Service) Kind() ServiceKind {
 	switch {
 	case s.Pod != nil:
@@ -92,7 +90,7 @@ func (s Service) Kind() ServiceKind {
 	return ServiceUnknown
 }
 
-// ServiceKind returns the kind of service that runs the member. It is for requorum's own commands.
+// ServiceKind returns the kind of service that runs the member.
 func (m Member) ServiceKind() ServiceKind {
 	if strings.HasPrefix(m.Host, kube.PodScheme) {
 		return ServiceStatefulSet
@@ -100,5 +98,5 @@ func (m Member) ServiceKind() ServiceKind {
 	return m.Service.Kind()
 }
 
-// ServiceProperties returns the properties of [Member.ServiceKind]. It is for requorum's own commands.
+// ServiceProperties returns the properties of [Member.ServiceKind].
 func (m Member) ServiceProperties() ServiceProperties { return m.ServiceKind().Properties() }

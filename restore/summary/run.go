@@ -1,4 +1,4 @@
-package restore
+package summary
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -16,37 +17,37 @@ import (
 const patience = 15 * time.Second
 
 // Begin writes what a person has not seen of a plan, before the run changes anything.
-func (w *Summary) Begin(p Plan, resumed bool) {
+func (w *Writer) Begin(p restore.Plan, resumed bool) {
 	w.resumes, w.since = resumed, time.Now()
 	w.Plan(p)
 	w.line("")
 }
 
 // Done implements [restore.Progress]. Only steps that a person waits for get a line.
-func (w *Summary) Done(stage, detail string) {
+func (w *Writer) Done(stage, detail string) {
 	w.Reporter.Done(stage, detail)
-	if StepKind(stage) == StepStart && detail != "" {
+	if restore.StepKind(stage) == restore.StepStart && detail != "" {
 		w.unstarted = ", but " + detail
 	}
 	members := catalog.Count(len(memberNames(w.plan)), "member")
-	texts := map[StepKind]string{
-		StepExchange: "data restored on " + members,
-		StepRevert:   "old data on " + members,
-		StepProve:    "etcd is healthy",
+	texts := map[restore.StepKind]string{
+		restore.StepExchange: "data restored on " + members,
+		restore.StepRevert:   "old data on " + members,
+		restore.StepProve:    "etcd is healthy",
 	}
 	if r := w.plan.Replace; r != nil {
-		texts = map[StepKind]string{
-			StepAdd: r.Member + " is added as a learner", StepProve: r.Member + " is healthy, and votes",
+		texts = map[restore.StepKind]string{
+			restore.StepAdd: r.Member + " is added as a learner", restore.StepProve: r.Member + " is healthy, and votes",
 		}
 	}
-	if text := texts[StepKind(stage)]; text != "" {
+	if text := texts[restore.StepKind(stage)]; text != "" {
 		w.line("  ok  %-33s %.1f s", text, time.Since(w.since).Seconds())
 		w.since = time.Now()
 	}
 }
 
 // Waiting shows from time to time why a verdict is not final. It is safe for concurrent use.
-func (w *Summary) Waiting(v agents.Verdict) {
+func (w *Writer) Waiting(v agents.Verdict) {
 	failed := describeFailedChecks(v)
 	if len(failed) == 0 {
 		return
@@ -65,7 +66,7 @@ func (w *Summary) Waiting(v agents.Verdict) {
 }
 
 // Findings writes what the run has found since its plan.
-func (w *Summary) Findings(r Report) {
+func (w *Writer) Findings(r restore.Report) {
 	for _, m := range r.Members {
 		if !m.Healthy {
 			w.line("  NO  %s is not healthy: %s", m.Name, m.Detail)
@@ -96,14 +97,14 @@ func (w *Summary) Findings(r Report) {
 	}
 }
 
-func hasVerifiedData(r Report) bool {
+func hasVerifiedData(r restore.Report) bool {
 	return slices.ContainsFunc(r.Proof, func(c message.Finding) bool {
-		return c.Name == contentCheck && c.Severity == message.OK
+		return c.Name == restore.ContentCheck && c.Severity == message.OK
 	})
 }
 
 // describeData writes what is proven of the restored data, and its new backup.
-func (w *Summary) describeData(r Report) {
+func (w *Writer) describeData(r restore.Report) {
 	switch isVerified := hasVerifiedData(r); {
 	case isVerified && r.Backup != "":
 		w.line("  ok  checked the restored data, then took a new backup, %s", r.Backup)
@@ -115,7 +116,7 @@ func (w *Summary) describeData(r Report) {
 }
 
 // Report writes the findings and the result. The caller adds the error of a failed run.
-func (w *Summary) Report(r Report, cluster string) {
+func (w *Writer) Report(r restore.Report, cluster string) {
 	w.Findings(r)
 	if !r.OK {
 		return
@@ -136,9 +137,9 @@ func (w *Summary) Report(r Report, cluster string) {
 		w.line("%s is replaced, %s.", w.plan.Replace.Member, took)
 	case reverts(w.plan):
 		w.line("%s has its old data dirs back%s.", cluster, w.unstarted)
-	case r.Kind == PlanRollback && !w.canUndo(r):
+	case r.Kind == restore.PlanRollback && !w.canUndo(r):
 		w.line("%s is rolled back, %s.", cluster, took)
-	case r.Kind == PlanRollback:
+	case r.Kind == restore.PlanRollback:
 		w.line("%s is rolled back, %s. To undo it: %s %s", cluster, took, w.Undo, r.Run)
 	case !w.canUndo(r):
 		w.line("%s is restored, %s.", cluster, took)
@@ -148,8 +149,8 @@ func (w *Summary) Report(r Report, cluster string) {
 }
 
 // ReportStep is like Report, for a successful step of a repair, which states the result itself.
-func (w *Summary) ReportStep(r Report, cluster string) {
-	if goesBack := w.plan.Abandoned || reverts(w.plan) || r.Kind == PlanRollback; goesBack {
+func (w *Writer) ReportStep(r restore.Report, cluster string) {
+	if goesBack := w.plan.Abandoned || reverts(w.plan) || r.Kind == restore.PlanRollback; goesBack {
 		w.Report(r, cluster) // the result of the repair would not show that
 		return
 	}
@@ -170,17 +171,17 @@ func (w *Summary) ReportStep(r Report, cluster string) {
 }
 
 // canUndo reports whether a run has left something to go back to.
-func (w *Summary) canUndo(r Report) bool {
+func (w *Writer) canUndo(r restore.Report) bool {
 	return w.plan.KeepsUsableData() && r.Elsewhere == "" && len(r.Gone) == 0
 }
 
-func hasRemarks(r Report) bool {
+func hasRemarks(r restore.Report) bool {
 	return slices.ContainsFunc(r.Agents, func(v agents.Verdict) bool { return len(describeFailedChecks(v)) > 0 })
 }
 
 // verdicts writes a line for each agent, and all its checks that have not passed. Many agents without such a check
 // share a line.
-func (w *Summary) verdicts(all []agents.Verdict) {
+func (w *Writer) verdicts(all []agents.Verdict) {
 	var fine groups
 	for _, v := range all {
 		failed := describeFailedChecks(v)

@@ -1,4 +1,4 @@
-package restore
+package summary
 
 import (
 	"cmp"
@@ -10,11 +10,13 @@ import (
 
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
 // Plan writes what a plan does, what it loses, and all its warnings.
-func (w *Summary) Plan(p Plan) {
+func (w *Writer) Plan(p restore.Plan) {
 	w.plan = p
 	switch {
 	case w.isLastCall():
@@ -34,14 +36,14 @@ func (w *Summary) Plan(p Plan) {
 			w.line("  %s takes the place of %s, which is removed from the cluster", p.Replace.Member, old)
 		}
 		for _, c := range p.Checks {
-			if c.Name == quorumCheck && c.Severity == message.OK { // how many more may fail meanwhile
+			if c.Name == restore.QuorumCheck && c.Severity == message.OK { // how many more may fail meanwhile
 				w.line("  %s", c)
 			}
 		}
 	case reverts(p):
 		w.line("Return %s to its data dirs from before run %s, on %s", p.Cluster, p.Run, join(memberNames(p)))
 	default:
-		if p.Kind == PlanRollback {
+		if p.Kind == restore.PlanRollback {
 			w.line("Roll %s back to %s", p.Cluster, w.describeSource(p))
 		} else {
 			w.line("Restore %s from %s", message.ClusterName(p.Cluster), w.describeSource(p))
@@ -58,15 +60,15 @@ func (w *Summary) Plan(p Plan) {
 }
 
 // isLastCall reports whether the run only verifies a restore without hosts, whose first call has shown the loss.
-func (w *Summary) isLastCall() bool { return w.plan.Hostless && w.resumes }
+func (w *Writer) isLastCall() bool { return w.plan.Hostless && w.resumes }
 
 // reverts reports whether a plan only renames the old data dirs back.
-func reverts(p Plan) bool {
-	return slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Kind == StepRevert })
+func reverts(p restore.Plan) bool {
+	return slices.ContainsFunc(p.Steps, func(s restore.Step) bool { return s.Kind == restore.StepRevert })
 }
 
 // memberNames returns the members that a plan works on.
-func memberNames(p Plan) (names []string) {
+func memberNames(p restore.Plan) (names []string) {
 	for _, m := range p.Members {
 		if !slices.Contains(p.Lost, m.Name) {
 			names = append(names, m.Name)
@@ -75,7 +77,7 @@ func memberNames(p Plan) (names []string) {
 	return names
 }
 
-func (w *Summary) describeSource(p Plan) string {
+func (w *Writer) describeSource(p restore.Plan) string {
 	s := p.Source
 	var facts []string
 	what := map[string]string{
@@ -83,7 +85,7 @@ func (w *Summary) describeSource(p Plan) string {
 		"before": "its data dirs from before run " + s.ID, "cluster": "the history of member " + s.ID,
 	}[s.Kind]
 	switch {
-	case s.Kind == FromEmpty:
+	case s.Kind == restore.FromEmpty:
 		return "nothing: the new etcd is empty"
 	case s.Past:
 		what = fmt.Sprintf("revision %d in %s", s.Revision, what)
@@ -110,7 +112,7 @@ func (w *Summary) describeSource(p Plan) string {
 }
 
 // describeCluster writes what is replaced, unless the run has begun to change that.
-func (w *Summary) describeCluster(p Plan) {
+func (w *Writer) describeCluster(p restore.Plan) {
 	members, disks := join(memberNames(p)), slices.Sorted(maps.Keys(p.Disks))
 	if len(p.Members) == 1 && p.Elsewhere == "" {
 		members = fmt.Sprintf("member %q", members)
@@ -121,7 +123,7 @@ func (w *Summary) describeCluster(p Plan) {
 		w.line("  This continues run %s of %s.", p.Run, FormatMoment(p.Started, w.Now))
 	case p.Hostless:
 		w.describeNewMembers(p)
-	case p.LastServed.Kind == MomentServing:
+	case p.LastServed.Kind == restore.MomentServing:
 		w.line("  etcd still serves clients. It will be stopped on %s, and the old data is kept.", members)
 	case p.Elsewhere != "":
 		w.line("  Its members are %s.", members)
@@ -135,7 +137,7 @@ func (w *Summary) describeCluster(p Plan) {
 }
 
 // describeNewMembers writes the members of a plan that no configuration names.
-func (w *Summary) describeNewMembers(p Plan) {
+func (w *Writer) describeNewMembers(p restore.Plan) {
 	var members []string
 	for _, m := range p.Members {
 		members = append(members, m.Name+"="+m.PeerURL)
@@ -145,7 +147,7 @@ func (w *Summary) describeNewMembers(p Plan) {
 }
 
 // describeAgents writes the leased keys that are removed, the primaries, and the warnings of all agents.
-func (w *Summary) describeAgents(p Plan) {
+func (w *Writer) describeAgents(p restore.Plan) {
 	var removed []string
 	for _, g := range p.Ghosts {
 		if g.Agent == "" { // an agent is proven to write its keys again
@@ -202,7 +204,7 @@ func (w *Summary) describeAgents(p Plan) {
 }
 
 // warnOfAgents writes what a person must do before etcd starts.
-func (w *Summary) warnOfAgents(p Plan) {
+func (w *Writer) warnOfAgents(p restore.Plan) {
 	var warnings groups
 	for _, name := range slices.Sorted(maps.Keys(p.Gate)) {
 		for _, text := range p.Gate[name].Warnings {
@@ -215,7 +217,7 @@ func (w *Summary) warnOfAgents(p Plan) {
 }
 
 // checks writes every check that has not passed. Members with the same result share a line.
-func (w *Summary) checks(all []message.Finding) {
+func (w *Writer) checks(all []message.Finding) {
 	for _, status := range []message.Severity{message.Critical, message.Warning, message.UnknownSeverity} {
 		var found groups
 		for _, c := range all {
@@ -224,25 +226,25 @@ func (w *Summary) checks(all []message.Finding) {
 			}
 		}
 		for _, g := range found {
-			w.line("  %s: %s", statusOf(status), g)
+			w.line("  %s: %s", restore.StatusOf(status), g)
 		}
 	}
 }
 
-// knowsAnswer reports whether a check has left open what [Summary.HasOwnMembers] answers.
-func (w *Summary) knowsAnswer(c message.Finding) bool {
-	isAboutProgram := c.Name == FlagsCheck || c.Name == versionCheck
+// knowsAnswer reports whether a check has left open what [Writer.HasOwnMembers] answers.
+func (w *Writer) knowsAnswer(c message.Finding) bool {
+	isAboutProgram := c.Name == hostapi.FlagsCheck || c.Name == restore.VersionCheck
 	return w.HasOwnMembers && isAboutProgram && c.Severity == message.UnknownSeverity
 }
 
 // areFlagsAsConfigured reports whether a check only says that not all flags of a member were compared. That is no doubt
 // if those that were seen are right, or if the settings are read from a StatefulSet.
-func areFlagsAsConfigured(c message.Finding, members []Member) bool {
-	if c.Name != FlagsCheck || c.Severity != message.UnknownSeverity {
+func areFlagsAsConfigured(c message.Finding, members []hostapi.Member) bool {
+	if c.Name != hostapi.FlagsCheck || c.Severity != message.UnknownSeverity {
 		return false
 	}
 
-	hasPodTemplate := func(m Member) bool { return m.Name == c.Subject && m.ServiceProperties().HasPodTemplate }
+	hasPodTemplate := func(m hostapi.Member) bool { return m.Name == c.Subject && m.ServiceProperties().HasPodTemplate }
 	return c.Quiet || slices.ContainsFunc(members, hasPodTemplate)
 }
 

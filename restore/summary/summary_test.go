@@ -1,4 +1,4 @@
-package restore
+package summary
 
 import (
 	"flag"
@@ -13,6 +13,8 @@ import (
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -21,12 +23,12 @@ var _ = flag.Bool("update", false, "write the golden files")
 var taken = time.Date(2026, 12, 25, 21, 7, 5, 0, time.UTC)
 
 // plainRestore returns a restore of lost disks, after which all Patroni scopes are back.
-func plainRestore(scopes int) (Plan, Report) {
-	p := Plan{Cluster: "dcs", Kind: PlanRestore, Effect: new(history.RestoreEffect).Summarize(),
-		Source:   Source{Kind: "store", ID: "b0123456789a", Time: taken},
-		Members:  []Member{{Name: "etcd1"}, {Name: "etcd2"}, {Name: "etcd3"}},
-		Prepared: &Prepared{Keys: 12408}, Gate: map[string]agents.Baseline{}}
-	r := Report{OK: true, RTOSeconds: 9, Effect: p.Effect,
+func plainRestore(scopes int) (restore.Plan, restore.Report) {
+	p := restore.Plan{Cluster: "dcs", Kind: restore.PlanRestore, Effect: new(history.RestoreEffect).Summarize(),
+		Source:   restore.Source{Kind: "store", ID: "b0123456789a", Time: taken},
+		Members:  []hostapi.Member{{Name: "etcd1"}, {Name: "etcd2"}, {Name: "etcd3"}},
+		Prepared: &restore.Prepared{Keys: 12408}, Gate: map[string]agents.Baseline{}}
+	r := restore.Report{OK: true, RTOSeconds: 9, Effect: p.Effect,
 		Proof: []message.Finding{{Name: "content", Severity: message.OK}}}
 	for i := range scopes {
 		name := fmt.Sprint("patroni /service/db", i)
@@ -39,10 +41,10 @@ func plainRestore(scopes int) (Plan, Report) {
 }
 
 // play returns the output of a run whose plan was shown for the question.
-func play(t *testing.T, p Plan, r Report) string {
+func play(t *testing.T, p restore.Plan, r restore.Report) string {
 	var out strings.Builder
 	synctest.Test(t, func(*testing.T) {
-		w := Summary{Out: &out, Now: taken.Add(4 * time.Minute)}
+		w := Writer{Out: &out, Now: taken.Add(4 * time.Minute)}
 		w.Plan(p)
 		w.Begin(p, false)
 		for _, step := range []string{"stop", "exchange", "prove"} {
@@ -72,7 +74,7 @@ func TestPlanWithoutGoneMachines(t *testing.T) {
 		p.Source.Gap, p.Source.FewLogs = "too few raft logs", history.FewLogs{Read: logs, Voters: 5}
 		p.Gate["patroni /service/db0"] = agents.Baseline{Detail: "pg1 leads", Missing: missing, Gone: []string{"pg3"}}
 		var out strings.Builder
-		(&Summary{Out: &out, Now: taken, Gone: []string{"etcd3", "etcd4", "etcd5"}}).Plan(p)
+		(&Writer{Out: &out, Now: taken, Gone: []string{"etcd3", "etcd4", "etcd5"}}).Plan(p)
 		return out.String()
 	}
 	if text := describe(2, "pg3"); strings.Contains(text, "raft logs") || strings.Contains(text, "No answer") {
@@ -86,11 +88,11 @@ func TestPlanWithoutGoneMachines(t *testing.T) {
 
 func TestGapExcludesTheClaimOfNoLoss(t *testing.T) {
 	p, _ := plainRestore(1)
-	p.Kind, p.Source.Kind, p.Effect = PlanRollback, "before", new(history.RestoreEffect).Summarize()
-	p.LastServed.Kind = MomentServing
+	p.Kind, p.Source.Kind, p.Effect = restore.PlanRollback, "before", new(history.RestoreEffect).Summarize()
+	p.LastServed.Kind = restore.MomentServing
 	describe := func() string {
 		var out strings.Builder
-		(&Summary{Out: &out, Now: taken}).Plan(p)
+		(&Writer{Out: &out, Now: taken}).Plan(p)
 		return out.String()
 	}
 
@@ -109,7 +111,7 @@ func TestNoWarningIsLeftOut(t *testing.T) {
 		next := func() string { count++; return fmt.Sprintf("<%d>", count) }
 		p, r := plainRestore(scopes)
 		p.Source.Note, p.Source.Gap, p.Notes, p.Without = next(), next(), []string{next()}, []string{next()}
-		p.Effect, p.Discards = (&history.RestoreEffect{Doubt: next()}).Summarize(), &Discards{Detail: next()}
+		p.Effect, p.Discards = (&history.RestoreEffect{Doubt: next()}).Summarize(), &restore.Discards{Detail: next()}
 		p.Checks = []message.Finding{{Severity: message.Warning, What: next()}, {Severity: "unknown", What: next()}}
 		p.Gate[r.Agents[0].Name] = agents.Baseline{Warnings: []string{next(), next()}}
 		r.Effect, r.Notes = (&history.RestoreEffect{Later: next()}).Summarize(), []string{p.Notes[0], next()}
@@ -131,7 +133,7 @@ func TestNoWarningIsLeftOut(t *testing.T) {
 func TestWaitIsShownOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
-		w := Summary{Reporter: progress.New(&out, nil)}
+		w := Writer{Reporter: progress.New(&out, nil)}
 		for second := range 100 {
 			w.Waiting(agents.Verdict{Name: "a", Checks: []agents.Check{{Detail: fmt.Sprint("reason ", min(second, 5))}}})
 			time.Sleep(time.Second)
@@ -146,7 +148,7 @@ func TestPauseOfUnconfiguredScopeIsShown(t *testing.T) {
 	p, r := plainRestore(0)
 	p.Gate = map[string]agents.Baseline{"unconfigured": {}, "asked": {Data: []byte("{}")}}
 	for agent := range p.Gate {
-		p.Edits = append(p.Edits, EditNote{Agent: agent, Action: "write", Key: "/" + agent, Reason: "paused"})
+		p.Edits = append(p.Edits, restore.EditNote{Agent: agent, Action: "write", Key: "/" + agent, Reason: "paused"})
 	}
 	if text := play(t, p, r); !strings.Contains(text, "warning: /unconfigured: paused") {
 		t.Errorf("want a warning about the scope that is not asked, and no other:\n%s", text)
@@ -186,7 +188,7 @@ func TestBackgroundIsLeftOut(t *testing.T) {
 	r.Notes = p.Notes
 	p.Source.Note, p.Source.ShortNote = "how the disk was read", new("its database was rebuilt")
 	r.Agents[0].Checks = []agents.Check{{Detail: "all positions", Short: "WAL is missing"}}
-	p.Ghosts = []Ghost{{Agent: r.Agents[0].Name, Count: 4}}
+	p.Ghosts = []restore.Ghost{{Agent: r.Agents[0].Name, Count: 4}}
 	p.Checks = []message.Finding{{Name: "flags", Severity: message.UnknownSeverity, Quiet: true}}
 	if got := play(t, p, r); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
@@ -197,7 +199,7 @@ func TestBackgroundIsLeftOut(t *testing.T) {
 func TestRevertedDisksHideNoLoss(t *testing.T) {
 	for revision, isLost := range map[int64]bool{20: true, 50: false} {
 		p, r := plainRestore(0)
-		p.Source.Revision, p.Disks = 50, map[string]RaftLog{"etcd1": {DBRevision: revision}}
+		p.Source.Revision, p.Disks = 50, map[string]hostapi.RaftLog{"etcd1": {DBRevision: revision}}
 		text := play(t, p, r)
 		if strings.Contains(text, "they are lost") != isLost || strings.Contains(text, p.Effect.Summary) == isLost {
 			t.Errorf("with a disk at revision %d:\n%s", revision, text)
@@ -221,7 +223,7 @@ func TestPlanExplainsWhereItsSourceEnds(t *testing.T) {
 		seenUntil := func(stored catalog.Moment) time.Time { return stored.Time.Add(c.idle) }
 
 		var out strings.Builder
-		(&Summary{Out: &out, Now: taken.Add(time.Hour), SeenUntil: seenUntil}).Plan(p)
+		(&Writer{Out: &out, Now: taken.Add(time.Hour), SeenUntil: seenUntil}).Plan(p)
 
 		if !strings.Contains(out.String(), c.want) {
 			t.Errorf("%s: want %q in:\n%s", name, c.want, &out)
