@@ -3,6 +3,7 @@ package service
 import (
 	"testing"
 
+	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/internal/message"
 )
 
@@ -18,7 +19,7 @@ func TestStatusFollowsAlerts(t *testing.T) {
 	}{
 		{"dcs-2", "snapshot_failed", message.Warning, false, false},
 		{"dcs", "verify_failed", message.Warning, false, false},
-		{"dcs", "snapshot_failed", message.Warning, false, true},
+		{"dcs", string(failedName(KindSnapshot)), message.Warning, false, true},
 		{"dcs-2", "snapshot_failed", message.Warning, true, true},
 		{"dcs", "snapshot_failed", message.Warning, true, false},
 		{"", Stores, message.Critical, false, true},
@@ -26,7 +27,7 @@ func TestStatusFollowsAlerts(t *testing.T) {
 	} {
 		status.Update(Alert{Cluster: step.cluster, Over: step.isOver,
 			Name: message.Code(step.name), Severity: step.severity})
-		if HasFailure(text, "dcs") != step.dcsFails {
+		if check.UnitStatusFails(text, "dcs") != step.dcsFails {
 			t.Errorf("after step %d, the status is %q", i, text)
 		}
 	}

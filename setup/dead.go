@@ -48,10 +48,10 @@ const ErrNoServer = ChoiceError("no etcd runs on this machine: run this on one o
 func (d Draft) IsDead() bool { return d.found.isDead }
 
 // KnowsAgents reports whether the keys could be searched for Patroni and Kubernetes.
-func (c *Cluster) KnowsAgents() bool { return c.unread == nil }
+func (c *FoundCluster) KnowsAgents() bool { return c.unread == nil }
 
 // inspectDead finds the etcd that is installed on this machine, and the other members in its data.
-func inspectDead(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
+func inspectDead(ctx context.Context, f config.Flags, o inspectOptions) (*FoundCluster, error) {
 	all, err := thisMachine(ctx, local.Installed)
 	if err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func inspectDead(ctx context.Context, f config.Flags, o Options) (*Cluster, erro
 	if o.Snapshot != "" {
 		files = append(files, o.Snapshot)
 	}
-	c := &Cluster{isDead: true, earlier: findEarlier(o.RepairDir, own)}
+	c := &FoundCluster{isDead: true, earlier: findEarlier(o.RepairDir, own)}
 	wal := cmp.Or(own.Flags.WALDir, filepath.Join(own.Flags.DataDir, "member", "wal"))
 	if err := c.readMembers(ctx, files, wal); err != nil {
 		return nil, ChoiceError(fmt.Sprintf("etcd does not serve on this machine, and its data does not name the "+
@@ -107,7 +107,7 @@ func inspectDead(ctx context.Context, f config.Flags, o Options) (*Cluster, erro
 }
 
 // inspectDeadAt is inspectDead for the cluster at the endpoints of the flags, which have failed with silence.
-func inspectDeadAt(ctx context.Context, f config.Flags, o Options, silence error) (*Cluster, error) {
+func inspectDeadAt(ctx context.Context, f config.Flags, o inspectOptions, silence error) (*FoundCluster, error) {
 	here, err := thisMachine(ctx, local.Installed)
 	if err != nil {
 		return nil, err
@@ -163,7 +163,7 @@ func askForDataDir(servers []local.Server) error {
 
 // refuseBesideStopped returns an error if this machine has a stopped etcd of another cluster, which may be the one
 // with the outage.
-func (c *Cluster) refuseBesideStopped(ctx context.Context) error {
+func (c *FoundCluster) refuseBesideStopped(ctx context.Context) error {
 	all, err := thisMachine(ctx, local.Installed)
 	if err != nil {
 		return err
@@ -179,7 +179,7 @@ func (c *Cluster) refuseBesideStopped(ctx context.Context) error {
 
 // readMembers reads the voting members from the first database that lists any, or else from the raft log in wal, or
 // else from an earlier repair.
-func (c *Cluster) readMembers(ctx context.Context, files []string, wal string) error {
+func (c *FoundCluster) readMembers(ctx context.Context, files []string, wal string) error {
 	var reasons []string
 	for _, file := range files {
 		listed, err := dbfile.ReadMembers(file)
@@ -197,7 +197,7 @@ func (c *Cluster) readMembers(ctx context.Context, files []string, wal string) e
 }
 
 // setVoters makes the voters among the listed members those of the cluster, and reports whether there are any.
-func (c *Cluster) setVoters(listed []dbfile.ListedMember) bool {
+func (c *FoundCluster) setVoters(listed []dbfile.ListedMember) bool {
 	for _, m := range listed {
 		if !m.Learner {
 			c.members = append(c.members, foundMember{
@@ -210,7 +210,7 @@ func (c *Cluster) setVoters(listed []dbfile.ListedMember) bool {
 
 // readAgents finds Patroni, Kubernetes and locks in the first database that is whole. Without one, it takes those
 // of the raft log in wal, and of an earlier repair.
-func (c *Cluster) readAgents(ctx context.Context, files []string, wal string, servers []local.Server) {
+func (c *FoundCluster) readAgents(ctx context.Context, files []string, wal string, servers []local.Server) {
 	selected := dbfile.Select(patroni.Selected())
 	selected.Suffixes = append(selected.Suffixes, kube.ClusterMarker)
 	for _, file := range files {
@@ -232,7 +232,7 @@ func (c *Cluster) readAgents(ctx context.Context, files []string, wal string, se
 }
 
 // findAgents finds Patroni and Kubernetes in keys.
-func (c *Cluster) findAgents(ctx context.Context, keys agents.Reader, servers []local.Server) (err error) {
+func (c *FoundCluster) findAgents(ctx context.Context, keys agents.Reader, servers []local.Server) (err error) {
 	for _, prefix := range kubernetesPrefixes(ctx, servers) {
 		for range keys.Keys(prefix + kube.ClusterMarker) {
 			c.kubernetes = cmp.Or(c.kubernetes, prefix)
@@ -262,7 +262,7 @@ func hasClientCertificate(f config.Flags) bool {
 
 // addUnpublishedURLs gives members without a client URL those of their settings. Only a quorum writes client URLs to
 // the data, so they are missing after a first start or a restore by hand that has reached none.
-func (c *Cluster) addUnpublishedURLs() {
+func (c *FoundCluster) addUnpublishedURLs() {
 	for i, m := range c.members {
 		if len(m.ClientURLs) == 0 && m.complete() {
 			c.members[i].ClientURLs = clientURLs(local.Server{Flags: m.flags})
@@ -271,7 +271,7 @@ func (c *Cluster) addUnpublishedURLs() {
 }
 
 // assumeLayout applies [Search.AssumesLayout]. Commands are not copied, because they name one member.
-func (c *Cluster) assumeLayout() {
+func (c *FoundCluster) assumeLayout() {
 	i := slices.IndexFunc(c.members, func(m foundMember) bool {
 		return m.complete() && !m.service.Kind().Properties().IsScripted
 	})

@@ -41,14 +41,14 @@ func TestDeadDataNamesMembersAndScopes(t *testing.T) {
 	}
 	etcd.Members[0].Stop(t)
 
-	var c Cluster
+	var c FoundCluster
 	files := []string{filepath.Join(t.TempDir(), "missing"), filepath.Join(etcd.Members[0].DataDir, "member/snap/db")}
 	if err := c.readMembers(t.Context(), files, ""); err != nil || len(c.members) != 1 {
 		t.Fatalf("members %+v: %v", c.members, err)
 	}
 	want := []foundScope{{namespace: "/db", name: "main", rest: []string{"http://127.0.0.1:2"}}}
 	for source, files := range map[string][]string{"database": files, "raft log": files[:1]} {
-		var c Cluster
+		var c FoundCluster
 		c.readAgents(t.Context(), files, filepath.Join(etcd.Members[0].DataDir, "member/wal"), nil)
 		if !c.KnowsAgents() || !reflect.DeepEqual(c.scopes, want) {
 			t.Errorf("the %s has the scopes %+v: %v", source, c.scopes, c.unread)
@@ -62,7 +62,7 @@ func TestEarlierRepairNamesMembersAndScopes(t *testing.T) {
 	server := func(dataDir, peerURL string) local.Server {
 		return local.Server{Flags: &hostapi.Flags{Name: "a", DataDir: dataDir, AdvertisePeer: []string{peerURL}}}
 	}
-	first := Cluster{scopes: []foundScope{{namespace: "/service", name: "main", rest: []string{"http://a:8008"}}}}
+	first := FoundCluster{scopes: []foundScope{{namespace: "/service", name: "main", rest: []string{"http://a:8008"}}}}
 	for _, name := range []string{"a", "b"} {
 		m := asFound(config.Member{Name: name, PeerURL: config.URL("http://" + name + ":2380"),
 			ClientURL: config.URL("http://" + name + ":2379")})
@@ -76,7 +76,7 @@ func TestEarlierRepairNamesMembersAndScopes(t *testing.T) {
 	}
 
 	missing := []string{filepath.Join(dir, "db")}
-	c := Cluster{earlier: findEarlier(RepairDir(spool), server("/data", "http://a:2380"))}
+	c := FoundCluster{earlier: findEarlier(RepairDir(spool), server("/data", "http://a:2380"))}
 	if err := c.readMembers(t.Context(), missing, dir); err != nil || len(c.members) != 2 || c.EarlierName() != "dcs" {
 		t.Fatalf("members %+v of %q: %v", c.members, c.EarlierName(), err)
 	}
@@ -84,7 +84,7 @@ func TestEarlierRepairNamesMembersAndScopes(t *testing.T) {
 		t.Errorf("scopes %+v: %v", c.scopes, c.unread)
 	}
 	for _, other := range []local.Server{server("/other", "http://a:2380"), server("/data", "http://c:2380")} {
-		c := Cluster{earlier: findEarlier(RepairDir(spool), other)}
+		c := FoundCluster{earlier: findEarlier(RepairDir(spool), other)}
 		if err := c.readMembers(t.Context(), missing, dir); err == nil || !strings.Contains(err.Error(), "; ") {
 			t.Errorf("%+v has the members %+v: %v", other.Flags, c.members, err)
 		}
@@ -108,7 +108,7 @@ func TestRaftLogNamesMembers(t *testing.T) {
 		}
 		m.Stop(t)
 
-		var c Cluster
+		var c FoundCluster
 		missing := []string{filepath.Join(t.TempDir(), "db")}
 		err := c.readMembers(t.Context(), missing, filepath.Join(m.DataDir, "member/wal"))
 		if err != nil || len(c.members) != 1 {
@@ -127,10 +127,10 @@ func TestUnpublishedClientURLs(t *testing.T) {
 		return foundMember{host: "ssh://" + host,
 			PeerURLs: []string{"https://" + host + ":2380"}, ClientURLs: published}
 	}
-	c := Cluster{members: []foundMember{member("seen"), member("unseen"), member("published", "http://other:1")}}
+	c := FoundCluster{members: []foundMember{member("seen"), member("unseen"), member("published", "http://other:1")}}
 	c.members[0].runBy(local.Server{Service: hostapi.Service{Systemd: "etcd"},
 		Flags: &hostapi.Flags{DataDir: "/data", AdvertiseClient: []string{"https://advertised:4001"}}})
-	if (&Cluster{members: c.members[:1]}).complete() {
+	if (&FoundCluster{members: c.members[:1]}).complete() {
 		t.Error("a member without a client URL counts as complete")
 	}
 	c.addUnpublishedURLs()

@@ -22,7 +22,7 @@ func TestDraftHasTheDefaults(t *testing.T) {
 	want := parse(`{stores: {main: {file: /backups}}, clusters: {dcs: {endpoints: ["http://127.0.0.1:1"], stores: [main],
   retention: ` + config.SuggestedRetention + "}}}")
 
-	d := Draft{found: &Cluster{members: []foundMember{{}}},
+	d := Draft{found: &FoundCluster{members: []foundMember{{}}},
 		Cluster: "dcs", Endpoints: []string{"http://127.0.0.1:1"}, Stores: []string{"file:///backups"}}
 	got := parse(d.Text())
 	got.Schedules.Drill = nil

@@ -33,7 +33,8 @@ func (h machine) findDistribution(f config.Flags, dataDir string) *kube.Distribu
 	return d
 }
 
-func inspectDistribution(ctx context.Context, f config.Flags, d *kube.DistributionServer, o Options) (*Cluster, error) {
+func inspectDistribution(ctx context.Context, f config.Flags, d *kube.DistributionServer, o inspectOptions,
+) (*FoundCluster, error) {
 	if d.UsesSQLite {
 		return nil, ChoiceError(fmt.Sprintf("%s keeps its data in SQLite here, and requorum backs up only etcd: "+
 			"--cluster-init moves it to etcd; for another etcd, give --endpoints", d.Distribution))
@@ -57,7 +58,7 @@ func inspectDistribution(ctx context.Context, f config.Flags, d *kube.Distributi
 }
 
 // noteRemoteDistribution finds a distribution by the data dirs that the hosts have shown.
-func (c *Cluster) noteRemoteDistribution() {
+func (c *FoundCluster) noteRemoteDistribution() {
 	for _, m := range c.members {
 		if m.flags != nil && kube.DistributionOf(m.flags.DataDir) != "" {
 			c.distribution = &kube.DistributionServer{Distribution: kube.DistributionOf(m.flags.DataDir)}
@@ -66,7 +67,7 @@ func (c *Cluster) noteRemoteDistribution() {
 }
 
 // Distribution returns the distribution that restores the cluster, or "".
-func (c *Cluster) Distribution() kube.Distribution {
+func (c *FoundCluster) Distribution() kube.Distribution {
 	if c.distribution == nil {
 		return ""
 	}

@@ -26,7 +26,7 @@ const settingsURL = "https://github.com/requorum/requorum/blob/main/docs/referen
 type Draft struct {
 	config.Flags
 	Host        string // the name of this machine
-	found       *Cluster
+	found       *FoundCluster
 	isForRepair bool     // no service will use it
 	mounted     []string // those of Stores that are on a separate disk
 
@@ -37,7 +37,7 @@ type Draft struct {
 
 // Draft returns the configuration with the settings of flags, but with the endpoints and TLS files by which the cluster
 // was reached.
-func (c *Cluster) Draft(f config.Flags, host string) Draft {
+func (c *FoundCluster) Draft(f config.Flags, host string) Draft {
 	f.Endpoints, f.TLS, f.IdentityFile = c.reached.Endpoints, c.reached.TLS, absolute(f.IdentityFile)
 	return Draft{Flags: f, Host: host, found: c}
 }
@@ -53,7 +53,7 @@ func (d Draft) DescribeNames() string {
 // Complete reports whether the configuration has all that a restore needs to know about the members.
 func (d Draft) Complete() bool { return d.found.complete() }
 
-// Distribution is [Cluster.Distribution].
+// Distribution is [FoundCluster.Distribution].
 func (d Draft) Distribution() kube.Distribution { return d.found.Distribution() }
 
 // Text returns the configuration file. It has only keys whose defaults do not fit.

@@ -21,7 +21,7 @@ func TestDraftOfOtherMachines(t *testing.T) {
 		return etcd.Member{Name: name, PeerURLs: []string{"https://" + ip + ":2380"},
 			ClientURLs: []string{"https://" + ip + ":2379"}}
 	}
-	d := Draft{Cluster: "dcs", Host: "a", found: &Cluster{members: []foundMember{
+	d := Draft{Cluster: "dcs", Host: "a", found: &FoundCluster{members: []foundMember{
 		{Member: member("etcd1", "10.0.0.1"), flags: &hostapi.Flags{DataDir: "/var/lib/etcd"},
 			service: hostapi.Service{Systemd: "etcd"}},
 		{Member: member("etcd2", "10.0.0.2")},
@@ -64,7 +64,7 @@ func TestDraftOfCitus(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := Draft{Cluster: "dcs", found: &Cluster{members: []foundMember{{}}, scopes: scopes}}
+	d := Draft{Cluster: "dcs", found: &FoundCluster{members: []foundMember{{}}, scopes: scopes}}
 	d.Endpoints, d.Stores = []string{"http://10.0.0.1:2379"}, []string{"file:///backups"}
 	text := d.Text()
 	for _, want := range []string{"scope: '0', namespace: /service/citus", "scope: '1', namespace: /service/citus",
@@ -97,7 +97,7 @@ func TestDraftSchedulesDrill(t *testing.T) {
 		{config.Flags{Recipients: recipients, IdentityFile: "requorum.key"}, true},
 		{config.Flags{Recipients: recipients}, false},
 	} {
-		text := Draft{Flags: c.flags, found: &Cluster{members: []foundMember{{}}}}.Text()
+		text := Draft{Flags: c.flags, found: &FoundCluster{members: []foundMember{{}}}}.Text()
 		if strings.Contains(text, "\n      drill: ") != c.want {
 			t.Errorf("want a drill: %t, in\n%s", c.want, text)
 		}
@@ -118,7 +118,7 @@ func TestDraftOfUnspecifiedClientURL(t *testing.T) {
 		"endpoints: [http://db1:2379, http://db2:2379]": {member("m1", "http://db1:2380", seen),
 			member("m2", "http://db2:2380", nil)},
 	} {
-		d := Draft{Cluster: "dcs", found: &Cluster{members: members}}
+		d := Draft{Cluster: "dcs", found: &FoundCluster{members: members}}
 		d.Endpoints, d.Stores = []string{anywhere}, []string{"file:///backups"}
 		if text := strings.ReplaceAll(d.Text(), `"`, ""); !strings.Contains(text, want) || strings.Contains(text, anywhere) {
 			t.Errorf("want %s in\n%s", want, text)

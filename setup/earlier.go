@@ -20,7 +20,7 @@ import (
 func RepairDir(spoolDir string) string { return filepath.Join(filepath.Dir(spoolDir), "repair") }
 
 // EarlierName returns the name under which an earlier repair keeps the backups and runs of this dead cluster, or "".
-func (c *Cluster) EarlierName() string {
+func (c *FoundCluster) EarlierName() string {
 	if c.earlier == nil {
 		return ""
 	}
@@ -59,7 +59,7 @@ func asFound(m config.Member) foundMember {
 }
 
 // recallMembers takes the members of the earlier repair, and reports whether there was one.
-func (c *Cluster) recallMembers() bool {
+func (c *FoundCluster) recallMembers() bool {
 	if c.earlier == nil {
 		return false
 	}
@@ -70,7 +70,7 @@ func (c *Cluster) recallMembers() bool {
 }
 
 // recallAgents adds the scopes, their nodes and the API servers of the earlier repair, if there was one.
-func (c *Cluster) recallAgents() {
+func (c *FoundCluster) recallAgents() {
 	if c.earlier == nil {
 		return
 	}

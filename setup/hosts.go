@@ -20,12 +20,12 @@ import (
 
 // logInOnOthers inspects the members and the API servers on other machines. If root gets in nowhere, it tries the SSH
 // settings of the user who has called sudo.
-func (c *Cluster) logInOnOthers(ctx context.Context, cfg *config.Config, o Options) error {
+func (c *FoundCluster) logInOnOthers(ctx context.Context, cfg *config.Config, o inspectOptions) error {
 	if o.Configured != nil {
 		cfg = o.Configured
 	}
-	try := func(cfg *config.Config, user string, found *Cluster) error {
-		hosts, err := o.Hosts(cfg)
+	try := func(cfg *config.Config, user string, found *FoundCluster) error {
+		hosts, err := o.openHosts(cfg)
 		if err != nil {
 			return err
 		}
@@ -41,28 +41,28 @@ func (c *Cluster) logInOnOthers(ctx context.Context, cfg *config.Config, o Optio
 	}
 	again := *c
 	again.members = slices.Clone(c.members)
-	if err := try(cfg, cmp.Or(cfg.SSH.LocalUser, o.User), c); err != nil {
+	if err := try(cfg, cmp.Or(cfg.SSH.LocalUser, o.user), c); err != nil {
 		return err
 	}
-	if o.SudoUser == "" || usesSSH(o.Configured) || c.hasLoggedIn() || !c.wasKeptOut() {
+	if o.sudoUser == "" || usesSSH(o.Configured) || c.hasLoggedIn() || !c.wasKeptOut() {
 		return nil
 	}
 	borrowed := *cfg
-	borrowed.SSH.LocalUser, o.Announce = o.SudoUser, nil
-	if err := try(&borrowed, o.SudoUser, &again); err != nil {
+	borrowed.SSH.LocalUser, o.announce = o.sudoUser, nil
+	if err := try(&borrowed, o.sudoUser, &again); err != nil {
 		return err
 	}
 	if again.hasLoggedIn() {
 		*c = again
-		c.localUser = o.SudoUser
+		c.localUser = o.sudoUser
 		return nil
 	}
 	for i, m := range again.members {
 		if c.members[i].wasKeptOut() {
-			c.members[i].problem = fmt.Errorf("%w; with the keys of %s: %w", c.members[i].problem, o.SudoUser, m.problem)
+			c.members[i].problem = fmt.Errorf("%w; with the keys of %s: %w", c.members[i].problem, o.sudoUser, m.problem)
 		}
 	}
-	_, err := o.Hosts(cfg) // for the commands that follow
+	_, err := o.openHosts(cfg) // for the commands that follow
 	return err
 }
 
@@ -77,13 +77,13 @@ func usesSSH(cfg *config.Config) bool {
 }
 
 // hasLoggedIn reports whether another machine was inspected.
-func (c *Cluster) hasLoggedIn() bool {
+func (c *FoundCluster) hasLoggedIn() bool {
 	return slices.ContainsFunc(c.members, foundMember.wasLoggedIn) ||
 		slices.ContainsFunc(c.controlPlane, func(m foundMachine) bool { return m.host != "" && m.manifests != nil })
 }
 
 // wasKeptOut reports whether another machine has answered, but could not be inspected.
-func (c *Cluster) wasKeptOut() bool {
+func (c *FoundCluster) wasKeptOut() bool {
 	return slices.ContainsFunc(c.members, foundMember.wasKeptOut) ||
 		slices.ContainsFunc(c.controlPlane, func(m foundMachine) bool { return isKeptOut(m.problem) })
 }

@@ -7,18 +7,66 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/internal/process"
 	"github.com/requorum/requorum/restore/local"
+	"github.com/requorum/requorum/restore/ssh"
 )
 
 // This file decides which cluster the user means, and whether a server or the data on this machine names its members.
 
 // Inspect finds the etcd servers on this machine and asks their cluster, or the one that the flags name, for its
 // members. Then it inspects the machines of the other members. If no etcd serves here, its data names them.
-func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
+func Inspect(ctx context.Context, s *cluster.Session, f config.Flags, search Search) (*FoundCluster, error) {
+	found, err := inspect(ctx, f, newInspectOptions(s, f.Cluster, search))
+	if errors.As(err, new(ChoiceError)) {
+		return nil, message.Usage("%w", err)
+	}
+	return found, err
+}
+
+// inspectOptions are how [Inspect] reaches etcd and the hosts.
+type inspectOptions struct {
+	Search
+	user     string // tried before root on other machines
+	sudoUser string // who has started this process with sudo, or ""
+
+	dial func(*config.Config) (*etcd.Client, error) // to the only cluster of a configuration
+	// openHosts returns the hosts with the SSH settings of a configuration. Earlier ones are no longer used.
+	openHosts func(*config.Config) (*ssh.Hosts, error)
+	// announce, if set, gets the members on other machines with their addresses, before the first login.
+	announce func(hosts []string)
+}
+
+func newInspectOptions(s *cluster.Session, name string, search Search) inspectOptions {
+	o := inspectOptions{Search: search, user: cluster.Username(), sudoUser: process.SudoUser()}
+	o.dial = func(cfg *config.Config) (*etcd.Client, error) {
+		c, err := s.Open(cfg, name)
+		if err != nil {
+			return nil, err
+		}
+		return c.Dial()
+	}
+	o.openHosts = func(cfg *config.Config) (*ssh.Hosts, error) {
+		s.LogOut()
+		login := s.SSHOptions(cfg)
+		if login.LocalUser == "" {
+			login.Caller = "" // the search tries the logins itself, because it must record whose keys work
+		}
+		err := s.PrepareHostsWith(cfg, login, s.Operator.Progress())
+		return s.SSH, err
+	}
+	o.announce = func(hosts []string) {
+		s.Operator.Note("logging in by SSH on: %s", message.SafeLine(strings.Join(hosts, ", ")))
+	}
+	return o
+}
+
+func inspect(ctx context.Context, f config.Flags, o inspectOptions) (*FoundCluster, error) {
 	here, err := thisMachine(ctx, local.Servers)
 	if err != nil {
 		return nil, err
@@ -81,7 +129,8 @@ func (h machine) findTarget(f config.Flags, dataDir string) (t target, isFound b
 }
 
 // inspectTarget asks the target for its members, and continues as decideInspection says.
-func inspectTarget(ctx context.Context, f config.Flags, here machine, t target, o Options) (*Cluster, error) {
+func inspectTarget(ctx context.Context, f config.Flags, here machine, t target, o inspectOptions,
+) (*FoundCluster, error) {
 	err := here.refuseClosed(t.containers)
 	if err != nil {
 		return nil, err
@@ -202,8 +251,8 @@ func decideAfterFailure(f inspectionFacts) inspection {
 }
 
 // inspectRemainingMembers adds how the members run that are stopped on this machine, or are on other machines.
-func inspectRemainingMembers(ctx context.Context, found *Cluster, cfg *config.Config, t target, o Options) (
-	*Cluster, error,
+func inspectRemainingMembers(ctx context.Context, found *FoundCluster, cfg *config.Config, t target, o inspectOptions) (
+	*FoundCluster, error,
 ) {
 	err := found.assignStopped(ctx, t.containers)
 	if err != nil {

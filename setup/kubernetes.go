@@ -20,7 +20,7 @@ import (
 
 // chooseByKubernetes adds the endpoints that Kubernetes uses to the flags, if the search would find no cluster or
 // several: on a machine of a control plane without a member, and on one with a further etcd for events.
-func chooseByKubernetes(ctx context.Context, f config.Flags, here machine, o Options) config.Flags {
+func chooseByKubernetes(ctx context.Context, f config.Flags, here machine, o inspectOptions) config.Flags {
 	if len(here.servers) == 0 {
 		return followAPIServer(ctx, f)
 	}
@@ -55,7 +55,7 @@ func followAPIServer(ctx context.Context, f config.Flags) config.Flags {
 }
 
 // accountsFor reports whether the API servers of the cluster name each other etcd of a machine.
-func (c *Cluster) accountsFor(here machine) bool {
+func (c *FoundCluster) accountsFor(here machine) bool {
 	isUnnamed := func(s local.Server) bool {
 		return !slices.ContainsFunc(c.members, func(m foundMember) bool { return m.isRunBy(s) }) &&
 			!slices.ContainsFunc(c.overrides, func(o kube.Override) bool { return shareElement(o.Endpoints, clientURLs(s)) })
@@ -64,7 +64,7 @@ func (c *Cluster) accountsFor(here machine) bool {
 }
 
 // askKubernetes finds the API servers in the keys of the cluster, and their further clusters.
-func (c *Cluster) askKubernetes(ctx context.Context, client *etcd.Client, servers []local.Server) (err error) {
+func (c *FoundCluster) askKubernetes(ctx context.Context, client *etcd.Client, servers []local.Server) (err error) {
 	if c.kubernetes, err = findKubernetes(ctx, client, servers); err != nil || c.kubernetes == "" {
 		return err
 	}
@@ -85,7 +85,7 @@ func askRegistered(ctx context.Context, client *etcd.Client, prefix string) ([]s
 }
 
 // findControlPlane finds the machines of the API servers. The members were inspected.
-func (c *Cluster) findControlPlane(ctx context.Context, hosts *ssh.Hosts, users []string, o Options) {
+func (c *FoundCluster) findControlPlane(ctx context.Context, hosts *ssh.Hosts, users []string, o inspectOptions) {
 	if c.kubernetes == "" {
 		return
 	}
@@ -99,11 +99,11 @@ func (c *Cluster) findControlPlane(ctx context.Context, hosts *ssh.Hosts, users 
 		return all
 	}
 	c.controlPlane = controlPlaneSearch{members: c.members, registered: c.registered, hosts: hosts, logins: logins,
-		announce: o.Announce}.run(ctx)
+		announce: o.announce}.run(ctx)
 }
 
 // findSSHUser returns the user who has logged in on another machine of the cluster, or "".
-func (c *Cluster) findSSHUser() string {
+func (c *FoundCluster) findSSHUser() string {
 	var hosts []string
 	for _, m := range c.members {
 		if m.flags != nil && m.problem == nil {
@@ -124,7 +124,7 @@ func (c *Cluster) findSSHUser() string {
 }
 
 // loginAt returns the host by which the user of the other machines reaches an address.
-func (c *Cluster) loginAt(address string) string {
+func (c *FoundCluster) loginAt(address string) string {
 	return loginAt(cmp.Or(c.findSSHUser(), "root"), address)
 }
 
@@ -180,7 +180,7 @@ func kubernetesPrefixes(ctx context.Context, servers []local.Server) (all []stri
 }
 
 // files returns the files that a new machine of the control plane needs.
-func (c *Cluster) files() []string {
+func (c *FoundCluster) files() []string {
 	if c.distribution != nil {
 		return c.distribution.Files
 	}

@@ -123,7 +123,7 @@ func (h machine) unassigned(members []foundMember) []local.Server {
 }
 
 // assignStopped finds the members that are stopped on this machine. names are containers of their cluster, if any.
-func (c *Cluster) assignStopped(ctx context.Context, names []string) error {
+func (c *FoundCluster) assignStopped(ctx context.Context, names []string) error {
 	if !slices.ContainsFunc(c.members, func(m foundMember) bool { return m.flags == nil }) {
 		return nil
 	}
@@ -141,7 +141,7 @@ func (c *Cluster) assignStopped(ctx context.Context, names []string) error {
 }
 
 // noteMissingContainers keeps init from logging in at names that only a network of Docker has.
-func (c *Cluster) noteMissingContainers() {
+func (c *FoundCluster) noteMissingContainers() {
 	if !slices.ContainsFunc(c.members, func(m foundMember) bool { return m.container.isInside() }) {
 		return
 	}

@@ -65,8 +65,8 @@ func seemsUnmounted(ctx context.Context, dir string) bool {
 
 // dropMountedOfCopy removes the key mounted from a recovered store if the backup was found at its path, but on the
 // system's disk. The key has kept backups from being written there, so a person has copied them.
-func (r Recovery) dropMountedOfCopy(ctx context.Context, top map[string]any) {
-	given := onlyDirectory(r.Found)
+func (r recovery) dropMountedOfCopy(ctx context.Context, top map[string]any) {
+	given := onlyDirectory(r.source.Config)
 	if given == nil {
 		return
 	}
@@ -82,7 +82,7 @@ func (r Recovery) dropMountedOfCopy(ctx context.Context, top map[string]any) {
 
 		if seemsUnmounted(ctx, dir) {
 			delete(keys, "mounted")
-			r.Note("%s is on no separate disk here, so its store loses `mounted: true`. If it is a copy, the original "+
+			r.note("%s is on no separate disk here, so its store loses `mounted: true`. If it is a copy, the original "+
 				"can have newer backups", message.SafeLine(dir))
 		}
 	}
@@ -90,8 +90,8 @@ func (r Recovery) dropMountedOfCopy(ctx context.Context, top map[string]any) {
 
 // keepMounted gives the key mounted to the only store in raw, which replaces one with that key, if its directory is on
 // a separate disk, too.
-func (r Recovery) keepMounted(ctx context.Context, raw json.RawMessage) (json.RawMessage, error) {
-	dir := string(onlyDirectory(r.Found).File.Path)
+func (r recovery) keepMounted(ctx context.Context, raw json.RawMessage) (json.RawMessage, error) {
+	dir := string(onlyDirectory(r.source.Config).File.Path)
 	if !isOnSeparateDisk(dir) || seemsUnmounted(ctx, dir) {
 		return raw, nil
 	}

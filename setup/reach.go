@@ -14,7 +14,7 @@ import (
 
 // findReachable puts a URL at which a member answers before those that it advertises. It notes the advertised URLs that
 // do not answer, if the cluster was reached at another address.
-func (c *Cluster) findReachable(ctx context.Context, client *etcd.Client, id uint64, hasContainers bool) {
+func (c *FoundCluster) findReachable(ctx context.Context, client *etcd.Client, id uint64, hasContainers bool) {
 	var advertised []string
 	isAsListed := false
 	for _, m := range c.members {

@@ -33,15 +33,15 @@ const (
 const chartKeyEntry = "requorum-signing.key"
 
 // readChartKeys returns what the Secrets in a backup have in the place of the chart's signing key.
-func (r Recovery) readChartKeys(ctx context.Context, m catalog.Manifest) ([][]byte, error) {
-	finder, point, err := r.FindPoint(ctx, history.Request{At: m.ID, Whole: true, Installs: true})
+func (r recovery) readChartKeys(ctx context.Context, m catalog.Manifest) ([][]byte, error) {
+	finder, point, err := r.source.FindPointIn(ctx, r.repo, history.Request{At: m.ID, Whole: true, Installs: true})
 	if err != nil {
 		return nil, err
 	}
 	defer finder.Close()
 
-	h := history.Load(ctx, r.Repository) // without a listing, only Secrets that are not encrypted are read
-	files, _, err := kube.LoadAllFiles(ctx, r.Repository, kube.Ancestry(h.Lines, h.Snaps, m.ID))
+	h := history.Load(ctx, r.repo) // without a listing, only Secrets that are not encrypted are read
+	files, _, err := kube.LoadAllFiles(ctx, r.repo, kube.Ancestry(h.Lines, h.Snaps, m.ID))
 	if err != nil {
 		return nil, err
 	}

@@ -14,33 +14,55 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// A Recovery turns the configuration in a manifest into one for this machine.
-type Recovery struct {
-	// Found and its Cluster describe where the backup was found, with the keys and signers that the person gave.
-	Found        *config.Config
-	Cluster      *config.Cluster
-	Repository   *repository.Repository
-	Identities   []age.Identity        // can be empty
-	IdentityFile *archive.IdentityFile // nil if the person gave no such file
-	To           string                // the file that the caller will write, or - for stdout
-	// Username and Password are the person's login to etcd. They can be empty.
-	Username, Password string
-	UsesFoundSpool     bool // the person has named the spool of Found, which replaces the recovered one
-
-	// FindPoint resolves a state in Repository. The recovery closes the finder.
-	FindPoint func(context.Context, history.Request) (*history.Finder, history.Point, error)
-	// Note prints a line for the person.
-	Note func(format string, args ...any)
+// A RecoverRequest is what [Recover] needs besides the cluster.
+type RecoverRequest struct {
+	To             string // the file that the caller will write, or - for stdout
+	UsesFoundSpool bool   // the operator has named the spool of the cluster, which replaces the recovered one
+	// ReadLogin returns the operator's login to etcd, which can be empty. It is called once a configuration is found.
+	ReadLogin func() (username, password string, _ error)
 }
+
+// Recover returns the newest configuration in the stores of a cluster that a [cluster.Source] describes, adapted to
+// this machine. It writes nothing, and uses nothing that the configuration names.
+func Recover(ctx context.Context, c *cluster.Cluster, request RecoverRequest) (_ Recovered, err error) {
+	r := recovery{RecoverRequest: request, source: c}
+	if r.repo, err = c.Repository(ctx); err != nil {
+		return Recovered{}, err
+	}
+	m, err := NewestConfigured(ctx, r.repo, func(err error) { c.Note("warning: %v; the backup before it is read", err) })
+	if err != nil {
+		return Recovered{}, c.AddOtherClusters(ctx, err)
+	}
+
+	if r.identities, err = c.Identities(); err != nil {
+		return Recovered{}, err
+	}
+	if r.username, r.password, err = r.ReadLogin(); err != nil {
+		return Recovered{}, err
+	}
+	return r.adapt(ctx, m)
+}
+
+// A recovery turns the configuration in a manifest into one for this machine.
+type recovery struct {
+	RecoverRequest
+	source     *cluster.Cluster // where the backup was found, with the keys and signers that the operator gave
+	repo       *repository.Repository
+	identities []age.Identity // can be empty
+
+	username, password string // for etcd; can be empty
+}
+
+func (r recovery) note(format string, args ...any) { r.source.Note(format, args...) }
 
 // Recovered is a configuration that is ready to be written.
 type Recovered struct {
@@ -55,23 +77,23 @@ type Recovered struct {
 
 // Write writes the configuration to a new file, with its keys and its note. The file comes last, so that it is complete
 // if it exists.
-func (got Recovered) Write(to string) error {
+func (r Recovered) Write(to string) error {
 	if _, err := os.Lstat(to); err == nil {
 		return fmt.Errorf("writing %s: it exists and is not overwritten: choose another name or directory", to)
 	}
 
-	if err := got.Keys.Write(); err != nil {
+	if err := r.Keys.Write(); err != nil {
 		return err
 	}
-	if err := got.Note.Write(to); err != nil {
+	if err := r.Note.Write(to); err != nil {
 		return err
 	}
-	return disk.WriteNew(to, got.Text)
+	return disk.WriteNew(to, r.Text)
 }
 
 // Preview returns the configuration for a plan, which writes nothing outside of the directory scratch.
-func (got Recovered) Preview(scratch string) ([]byte, error) {
-	edit, k := config.NewEdit(got.Text, got.Backup.Cluster), got.Keys
+func (r Recovered) Preview(scratch string) ([]byte, error) {
+	edit, k := config.NewEdit(r.Text, r.Backup.Cluster), r.Keys
 	if k.givenIdentity != "" {
 		edit.SetText("identity_file", k.givenIdentity)
 	}
@@ -86,18 +108,18 @@ func (got Recovered) Preview(scratch string) ([]byte, error) {
 	return edit.Text()
 }
 
-// Recover returns the configuration of a manifest. It writes no configuration and no key.
-func (r Recovery) Recover(ctx context.Context, m catalog.Manifest) (got Recovered, err error) {
-	if m.Config, err = config.Unseal(m.Config, r.Identities); err != nil {
+// adapt returns the configuration of a manifest.
+func (r recovery) adapt(ctx context.Context, m catalog.Manifest) (got Recovered, err error) {
+	if m.Config, err = config.Unseal(m.Config, r.identities); err != nil {
 		return Recovered{}, err
 	}
-	if len(r.Identities) > 0 && len(m.Recipients) > 0 && !archive.IdentitiesFit(r.Identities, m.Recipients) {
+	if len(r.identities) > 0 && len(m.Recipients) > 0 && !archive.IdentitiesFit(r.identities, m.Recipients) {
 		return Recovered{}, fmt.Errorf("backup %s: %w: --identity-file has no key for %s. If the key was replaced, use "+
 			"your newest copy of the file. To get only the configuration, leave --identity-file out",
 			m.ID, archive.ErrCannotDecrypt, message.SafeLine(strings.Join(m.Recipients, " or ")))
 	}
 	if got.Text, got.Missing, err = r.recoverText(ctx, m, &got.Keys); err != nil {
-		return Recovered{}, fmt.Errorf("backup %s of %s: %w", m.ID, r.Cluster.Name, err)
+		return Recovered{}, fmt.Errorf("backup %s of %s: %w", m.ID, r.source.Settings.Name, err)
 	}
 	if m.Signed {
 		got.Text = config.MarkSigned(got.Text)
@@ -105,17 +127,17 @@ func (r Recovery) Recover(ctx context.Context, m catalog.Manifest) (got Recovere
 
 	got.Backup, got.Note = m, newRebuildNote(m, got.Keys)
 	got.Note.IsFromPod = got.Note.IsFromPod || r.followsPod(ctx, m)
-	got.NewerUnsigned = r.Repository.Changes().Trust.Last().Newer()
+	got.NewerUnsigned = r.repo.Changes().Trust.Last().Newer()
 	return got, nil
 }
 
 // recoverText returns the configuration of a manifest for this machine, and the keys of its missing secrets.
-func (r Recovery) recoverText(ctx context.Context, m catalog.Manifest,
+func (r recovery) recoverText(ctx context.Context, m catalog.Manifest,
 	files *RecoveredKeys) (text []byte, missing []string, err error) {
 	var keyErr error
 	raw, err := config.Amend(m.Config, func(top, keys map[string]any) {
 		if r.UsesFoundSpool {
-			top["spool_dir"], top["allow_tmpfs_spool"] = string(r.Found.SpoolDir), r.Found.AllowTmpfsSpool
+			top["spool_dir"], top["allow_tmpfs_spool"] = string(r.source.Config.SpoolDir), r.source.Config.AllowTmpfsSpool
 		}
 		r.dropMountedOfCopy(ctx, top)
 		r.recoverIdentity(keys, files)
@@ -133,7 +155,7 @@ func (r Recovery) recoverText(ctx context.Context, m catalog.Manifest,
 		return nil, nil, err
 	}
 	recovered, _ := config.Parse(r.To, text, os.LookupEnv) // config check reports what is wrong with it
-	if !usesStores(recovered, r.Found) {
+	if !usesStores(recovered, r.source.Config) {
 		if raw, err = r.addGivenStores(ctx, raw, recovered); err != nil {
 			return nil, nil, err
 		}
@@ -143,17 +165,17 @@ func (r Recovery) recoverText(ctx context.Context, m catalog.Manifest,
 
 // addGivenStores adds the stores of --store to raw, in the place of those that they can stand for. recovered is raw
 // after parsing, or nil.
-func (r Recovery) addGivenStores(ctx context.Context, raw json.RawMessage,
+func (r recovery) addGivenStores(ctx context.Context, raw json.RawMessage,
 	recovered *config.Config) (json.RawMessage, error) {
 	unplaced, err := config.UnplacedStores(raw, os.LookupEnv)
 	if err != nil {
 		return nil, err
 	}
-	if raw, err = r.Found.AddStores(raw, r.Cluster.Name); err != nil {
+	if raw, err = r.source.Config.AddStores(raw, r.source.Settings.Name); err != nil {
 		return nil, err
 	}
-	if moved := findMovedDirectory(ctx, recovered, r.Found); moved != nil && len(unplaced) == 0 {
-		r.Note("the directory of --store replaces %s, which this machine does not have. If --store names a copy, "+
+	if moved := findMovedDirectory(ctx, recovered, r.source.Config); moved != nil && len(unplaced) == 0 {
+		r.note("the directory of --store replaces %s, which this machine does not have. If --store names a copy, "+
 			"the original can have newer backups", message.SafeLine(string(moved.File.Path)))
 		if raw, err = config.DropStores(raw, moved.Name); err != nil || !moved.File.Mounted {
 			return raw, err
@@ -162,21 +184,21 @@ func (r Recovery) addGivenStores(ctx context.Context, raw json.RawMessage,
 	}
 
 	repeated := r.findRepeatedStores(raw)
-	if len(repeated) == len(r.Found.Stores) {
-		r.Note("warning: the backups are at another path in its store, so path becomes %s", r.Cluster.Path)
+	if len(repeated) == len(r.source.Config.Stores) {
+		r.note("warning: the backups are at another path in its store, so path becomes %s", r.source.Settings.Path)
 	} else {
-		r.Note("warning: the store with this backup was not among its stores, and is added as recovered; look " +
+		r.note("warning: the store with this backup was not among its stores, and is added as recovered; look " +
 			"through them before the next backup")
 		r.warnOfMissingDirectories(ctx, recovered)
 	}
 	for _, name := range unplaced {
-		r.Note("warning: store %s is left out, because the variables of its place are not set", message.SafeLine(name))
+		r.note("warning: store %s is left out, because the variables of its place are not set", message.SafeLine(name))
 	}
 	return config.DropStores(raw, slices.Concat(unplaced, repeated)...)
 }
 
 // findRepeatedStores returns the stores in raw that are the same place as a later one. Added stores come first.
-func (r Recovery) findRepeatedStores(raw json.RawMessage) (names []string) {
+func (r recovery) findRepeatedStores(raw json.RawMessage) (names []string) {
 	text, _, _ := config.FromManifest(raw) // the next step reports what is wrong with it
 	cfg, _ := config.Parse(r.To, text, os.LookupEnv)
 	if cfg == nil {
@@ -197,21 +219,21 @@ func (r Recovery) findRepeatedStores(raw json.RawMessage) (names []string) {
 
 // warnOfMissingDirectories names the stores that --store may have replaced, or that may be further ones. recovered can
 // be nil.
-func (r Recovery) warnOfMissingDirectories(ctx context.Context, recovered *config.Config) {
-	if recovered == nil || onlyDirectory(r.Found) == nil {
+func (r recovery) warnOfMissingDirectories(ctx context.Context, recovered *config.Config) {
+	if recovered == nil || onlyDirectory(r.source.Config) == nil {
 		return
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(recovered.Stores)) {
 		if store := recovered.Stores[name]; isMissingDirectory(ctx, store) {
-			r.Note("warning: this machine lacks %s, so mount it. If --store is its new place, remove %s from both lists "+
+			r.note("warning: this machine lacks %s, so mount it. If --store is its new place, remove %s from both lists "+
 				"of stores in the configuration", message.SafeLine(string(store.File.Path)), message.SafeLine(name))
 		}
 	}
 }
 
 // adaptRecovered returns the text of a configuration, without the secrets that this machine lacks and can do without.
-func (r Recovery) adaptRecovered(raw json.RawMessage) (text []byte, missing []string, err error) {
+func (r recovery) adaptRecovered(raw json.RawMessage) (text []byte, missing []string, err error) {
 	if text, missing, err = config.FromManifest(raw); err != nil {
 		return nil, nil, err
 	}
@@ -220,28 +242,39 @@ func (r Recovery) adaptRecovered(raw json.RawMessage) (text []byte, missing []st
 	if cfg == nil {
 		return text, missing, nil
 	}
-	recovery, err := config.NewRecovery(raw, problems)
+	adapted, err := config.NewRecovery(raw, problems)
 	if err != nil {
 		return nil, nil, err
 	}
 	reached := map[string]bool{}
 	for name, store := range cfg.Stores {
-		for _, given := range r.Found.Stores {
+		for _, given := range r.source.Config.Stores {
 			if _, isInside := given.PathTo(store, ""); !isInside {
 				continue
 			}
 			reached[name] = true
-			for _, changed := range recovery.UseLoginOf(name, given) {
-				r.Note("store %s gets its credentials from the environment, like this command", message.SafeLine(changed))
+			for _, changed := range adapted.UseLoginOf(name, given) {
+				r.note("store %s gets its credentials from the environment, like this command", message.SafeLine(changed))
 			}
 		}
 	}
 	if ServiceFor(r.To) != nil {
-		recovery.SetAside(func(store string) bool { return reached[store] })
+		adapted.SetAside(func(store string) bool { return reached[store] })
 	}
-	if len(recovery.Aside) > 0 {
-		r.Note("warning: this machine lacks files or secrets for these keys, which are a comment at the end of the "+
-			"file: %s", message.SafeLine(strings.Join(recovery.Aside, ", ")))
+	if len(adapted.Aside) > 0 {
+		r.note("warning: this machine lacks files or secrets for these keys, which are a comment at the end of the "+
+			"file: %s", message.SafeLine(strings.Join(adapted.Aside, ", ")))
 	}
-	return recovery.Text()
+	return adapted.Text()
+}
+
+// RecoveredFile returns the file that a recovered configuration gets unless the operator names one.
+func RecoveredFile() string {
+	if named := os.Getenv(config.FileVariable); named != "" {
+		return named
+	}
+	if service := DefaultFile(); ServiceFor(service) != nil {
+		return service
+	}
+	return "requorum.yaml"
 }

@@ -60,15 +60,15 @@ func DescribeNewSigner(identityFile string, signer config.Signer) string {
 }
 
 // recoverIdentity sets identity_file. The service gets a copy beside its configuration, where it may read.
-func (r Recovery) recoverIdentity(keys map[string]any, files *RecoveredKeys) {
-	if r.IdentityFile == nil {
+func (r recovery) recoverIdentity(keys map[string]any, files *RecoveredKeys) {
+	if r.source.IdentityFile == nil {
 		return
 	}
-	given := string(r.Cluster.IdentityFile)
+	given := string(r.source.Settings.IdentityFile)
 	files.givenIdentity = given
 	if ServiceFor(r.To) != nil {
 		files.IdentityFile = UnusedPath(filepath.Join(filepath.Dir(r.To), "requorum"), ".key")
-		files.identityCopy = r.IdentityFile.Text
+		files.identityCopy = r.source.IdentityFile.Text
 	} else if info, err := os.Stat(given); err == nil && info.Mode().IsRegular() { // no pipe
 		files.IdentityFile = given
 	}
@@ -78,18 +78,18 @@ func (r Recovery) recoverIdentity(keys map[string]any, files *RecoveredKeys) {
 }
 
 // recoverPassword replaces a password file that this machine lacks, if the person has the password of the same user.
-func (r Recovery) recoverPassword(keys map[string]any, files *RecoveredKeys) {
+func (r recovery) recoverPassword(keys map[string]any, files *RecoveredKeys) {
 	file, _ := keys["password_file"].(string)
-	if file == "" || r.hasFile(file) || r.Password == "" || keys["username"] != r.Username || r.To == "-" {
+	if file == "" || r.hasFile(file) || r.password == "" || keys["username"] != r.username || r.To == "-" {
 		return
 	}
-	files.passwordFile, files.password = UnusedPath(filepath.Join(filepath.Dir(r.To), "requorum"), ".password"), r.Password
+	files.passwordFile, files.password = UnusedPath(filepath.Join(filepath.Dir(r.To), "requorum"), ".password"), r.password
 	keys["password_file"] = filepath.Base(files.passwordFile)
-	r.Note("%s gets the password of ETCDCTL_USER", files.passwordFile)
+	r.note("%s gets the password of ETCDCTL_USER", files.passwordFile)
 }
 
 // locate returns the path of a file that the configuration names.
-func (r Recovery) locate(path string) string {
+func (r recovery) locate(path string) string {
 	if filepath.IsAbs(path) {
 		return path
 	}
@@ -97,26 +97,26 @@ func (r Recovery) locate(path string) string {
 }
 
 // hasFile reports whether a file that the configuration names is on this machine.
-func (r Recovery) hasFile(path string) bool {
+func (r recovery) hasFile(path string) bool {
 	info, err := os.Stat(r.locate(path))
 	return err == nil && !info.IsDir()
 }
 
 // hasSigningKey reports whether this machine has the signing key that the configuration names. A file of that name can
 // be the key of another cluster.
-func (r Recovery) hasSigningKey(path string) bool {
+func (r recovery) hasSigningKey(path string) bool {
 	key, err := ReadSigningKey(r.locate(path))
-	if err != nil || len(r.Cluster.Signers) == 0 {
+	if err != nil || len(r.source.Settings.Signers) == 0 {
 		return r.hasFile(path)
 	}
-	return slices.Contains(r.Cluster.Signers, key.Signer)
+	return slices.Contains(r.source.Settings.Signers, key.Signer)
 }
 
 // recoverSigners gives a cluster the signers that the person gave, and a signing key, because an unsigned backup would
 // look like that of an intruder. The key is new only if no trusted one is found.
-func (r Recovery) recoverSigners(ctx context.Context, m catalog.Manifest, keys map[string]any,
+func (r recovery) recoverSigners(ctx context.Context, m catalog.Manifest, keys map[string]any,
 	files *RecoveredKeys) (err error) {
-	signers := r.Cluster.Signers
+	signers := r.source.Settings.Signers
 	if path, _ := keys["signing_key_file"].(string); !r.hasSigningKey(path) {
 		if len(signers) > 0 && r.To != "-" {
 			key, isFound := r.findSigningKey(ctx, m, keys)
@@ -133,7 +133,7 @@ func (r Recovery) recoverSigners(ctx context.Context, m catalog.Manifest, keys m
 	if len(signers) > 0 {
 		keys["signers"], files.Signers = signers, signers
 	} else if keys["signers"] != nil {
-		r.Note("warning: its signers are left out, so no signature is checked: give --signer")
+		r.note("warning: its signers are left out, so no signature is checked: give --signer")
 		delete(keys, "signers")
 	}
 	return err
@@ -141,21 +141,21 @@ func (r Recovery) recoverSigners(ctx context.Context, m catalog.Manifest, keys m
 
 // findSigningKey returns a trusted key from the identity file, or else from the Secret of the Helm chart. Without an
 // identity file it finds none, so that a machine that only backs up never gets the key of another machine.
-func (r Recovery) findSigningKey(ctx context.Context, m catalog.Manifest,
+func (r recovery) findSigningKey(ctx context.Context, m catalog.Manifest,
 	keys map[string]any) (_ SigningKey, isFound bool) {
-	if r.IdentityFile == nil {
+	if r.source.IdentityFile == nil {
 		return SigningKey{}, false
 	}
 
-	trusted := keepListed(r.Cluster.Signers, keys)
-	key, isFound := chooseSigningKey(signingKeysIn(r.IdentityFile.Text), trusted)
+	trusted := keepListed(r.source.Settings.Signers, keys)
+	key, isFound := chooseSigningKey(signingKeysIn(r.source.IdentityFile.Text), trusted)
 	if isFound || keys["statefulset"] != nil || !mayBeKubernetes(m, keys) { // a StatefulSet has no Secret of its chart
 		return key, isFound
 	}
 
 	secrets, err := r.readChartKeys(ctx, m)
 	if err != nil {
-		r.Note("warning: cannot look for the signing key of the Helm chart in the backup: %v", err)
+		r.note("warning: cannot look for the signing key of the Helm chart in the backup: %v", err)
 	}
 	return chooseSigningKey(secrets, trusted)
 }

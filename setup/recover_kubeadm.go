@@ -20,7 +20,7 @@ import (
 // plane. The result does not depend on what ran during the newest backup.
 
 // recoverKubernetes adds the files and the members to the keys of the cluster in a manifest, if it lacks them.
-func (r Recovery) recoverKubernetes(ctx context.Context, m catalog.Manifest, top, keys map[string]any) {
+func (r recovery) recoverKubernetes(ctx context.Context, m catalog.Manifest, top, keys map[string]any) {
 	apiServer, _ := keys["files_from"].(string)
 	hasMembers := keys["members"] != nil || keys["distribution"] != nil || keys["statefulset"] != nil
 	seeksMembers := !hasMembers && mayBeKubernetes(m, keys)
@@ -28,9 +28,9 @@ func (r Recovery) recoverKubernetes(ctx context.Context, m catalog.Manifest, top
 		return
 	}
 
-	h := history.Load(ctx, r.Repository) // what cannot be listed cannot be used, and the restore reports it
+	h := history.Load(ctx, r.repo) // what cannot be listed cannot be used, and the restore reports it
 	backups := kube.Ancestry(h.Lines, h.Snaps, m.ID)
-	_, earlier := kube.FindEarlierFiles(ctx, r.Repository, backups)
+	_, earlier := kube.FindEarlierFiles(ctx, r.repo, backups)
 	if slices.Contains(m.MissingFiles, apiServer) { // the API server was stopped, so its files were unknown
 		m.Files = slices.Concat(m.Files, earlier.Files)
 		m.MissingFiles = slices.Concat(m.MissingFiles, earlier.MissingFiles)
@@ -50,24 +50,24 @@ func (r Recovery) recoverKubernetes(ctx context.Context, m catalog.Manifest, top
 	switch {
 	case c != nil:
 		addKubeadm(top, keys, c, m)
-		r.Note("it had no members, and is changed for a machine of the control plane: with kubeadm's members and " +
+		r.note("it had no members, and is changed for a machine of the control plane: with kubeadm's members and " +
 			"tls, without serve and election")
 	case err != nil || len(backups) == 0 && h.SnapsErr != nil:
-		r.Note("warning: it has no members, and the backup cannot supply them: %v", cmp.Or(err, h.SnapsErr))
+		r.note("warning: it has no members, and the backup cannot supply them: %v", cmp.Or(err, h.SnapsErr))
 	}
 }
 
 // followsPod reports whether only restores have taken backups since the last backup of a pod. So it is directly after a
 // rebuild. The pod can return before the restore has taken its backup.
-func (r Recovery) followsPod(ctx context.Context, m catalog.Manifest) bool {
-	h := history.Load(ctx, r.Repository) // without a listing, repair asks about the service
+func (r recovery) followsPod(ctx context.Context, m catalog.Manifest) bool {
+	h := history.Load(ctx, r.repo) // without a listing, repair asks about the service
 	ancestry := kube.Ancestry(h.Lines, h.Snaps, m.ID)
 	for i := 1; i < len(ancestry); i++ {
 		line, _ := h.Line(ancestry[i-1].Line)
 		if line.Run == "" {
 			break
 		}
-		earlier, err := r.Repository.Manifest(ctx, ancestry[i])
+		earlier, err := r.repo.Manifest(ctx, ancestry[i])
 		if err == nil && strings.Contains(string(earlier.Config), podSecrets) {
 			return true
 		}
@@ -95,7 +95,7 @@ func isKeyOfEtcdCA(file string) bool { return strings.HasSuffix(file, "/etcd/ca.
 
 // findKubeadm returns kubeadm's configuration from the first of the backups that it tries and that has one, or else the
 // first error. A backup can be damaged, or follow a deletion. The steps double, so that few databases are fetched.
-func (r Recovery) findKubeadm(ctx context.Context, backups []catalog.Snapshot) (_ *kube.KubeadmConfig, first error) {
+func (r recovery) findKubeadm(ctx context.Context, backups []catalog.Snapshot) (_ *kube.KubeadmConfig, first error) {
 	for i := 0; i < len(backups); i = max(i+1, min(2*i, len(backups)-1)) {
 		c, err := r.readKubeadm(ctx, backups[i:])
 		if c != nil {
@@ -107,14 +107,15 @@ func (r Recovery) findKubeadm(ctx context.Context, backups []catalog.Snapshot) (
 }
 
 // readKubeadm returns kubeadm's configuration in the first backup of an ancestry, or nil.
-func (r Recovery) readKubeadm(ctx context.Context, ancestry []catalog.Snapshot) (*kube.KubeadmConfig, error) {
-	finder, point, err := r.FindPoint(ctx, history.Request{At: ancestry[0].ID, Whole: true, Installs: true})
+func (r recovery) readKubeadm(ctx context.Context, ancestry []catalog.Snapshot) (*kube.KubeadmConfig, error) {
+	finder, point, err := r.source.FindPointIn(ctx, r.repo,
+		history.Request{At: ancestry[0].ID, Whole: true, Installs: true})
 	if err != nil {
 		return nil, err
 	}
 	defer finder.Close()
 
-	stored, _, err := kube.LoadAllFiles(ctx, r.Repository, ancestry)
+	stored, _, err := kube.LoadAllFiles(ctx, r.repo, ancestry)
 	if err != nil {
 		return nil, err
 	}

@@ -22,7 +22,7 @@ func repairFile(f config.Flags) string {
 
 // WriteForRepair writes a configuration and creates its store, both beside the spool of the flags, and returns the
 // file. The error is a [ChoiceError] if a person must complete the file. The caller has asked [FindEditedRepair].
-func (c *Cluster) WriteForRepair(f config.Flags, host string) (string, error) {
+func (c *FoundCluster) WriteForRepair(f config.Flags, host string) (string, error) {
 	dir := RepairDir(f.SpoolDir)
 	store, file := filepath.Join(dir, "backups"), repairFile(f)
 	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o755), os.MkdirAll(store, 0o700)); err != nil {
@@ -51,7 +51,7 @@ func askToComplete(file, cluster string) error {
 // FindEditedRepair returns the configuration of an earlier repair under the name in the flags if a person has edited
 // it, or else "". The files of earlier versions have no checksum, and count as edited. The error is a [ChoiceError] if
 // the file lacks members, or has none of found, which can be nil.
-func FindEditedRepair(f config.Flags, found *Cluster) (string, error) {
+func FindEditedRepair(f config.Flags, found *FoundCluster) (string, error) {
 	file := repairFile(f)
 	text, err := disk.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {

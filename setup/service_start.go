@@ -14,10 +14,11 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/service"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -104,19 +105,25 @@ func askForFailure(ctx context.Context, serving config.Serve, cluster string) st
 	// Only the API has the cause. It is asked last, so that it knows of every failure that the status has.
 	status, _ := systemctl(ctx, "show", "--value", "--property=StatusText") // the API may still answer
 	for _, alert := range askForAlerts(ctx, serving) {
-		if service.StopsBackups(alert, cluster) {
+		if check.StopsBackups(alert.Finding, alert.Cluster, cluster) {
 			return alert.What
 		}
 	}
 
-	if service.HasFailure(status, cluster) {
+	if check.UnitStatusFails(status, cluster) {
 		return "it reports that its backup fails, and its log has the cause"
 	}
 	return ""
 }
 
+// A serviceAlert is the part of an alert in the API of the service that init reads.
+type serviceAlert struct {
+	message.Finding
+	Cluster string `json:"cluster"`
+}
+
 // askForAlerts returns the open problems of the service, or nil if it does not answer.
-func askForAlerts(ctx context.Context, serving config.Serve) []service.Alert {
+func askForAlerts(ctx context.Context, serving config.Serve) []serviceAlert {
 	scheme, transport := "http", &http.Transport{DisableKeepAlives: true} // without a proxy
 	if serving.TLS != nil {
 		scheme, transport.TLSClientConfig = "https", trustOnly(serving.TLS)
@@ -137,7 +144,7 @@ func askForAlerts(ctx context.Context, serving config.Serve) []service.Alert {
 	}
 	defer response.Body.Close()
 
-	var alerts []service.Alert
+	var alerts []serviceAlert
 	_ = json.NewDecoder(response.Body).Decode(&alerts) // an error is no list of alerts
 	return alerts
 }

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/service"
 )
 
 // showStatus makes systemctl a script that prints a status.
@@ -39,16 +39,16 @@ func TestFailuresThatEndTheWait(t *testing.T) {
 		severity       message.Severity
 		ends           bool
 	}{
-		"no store answers":     {"", service.Stores, message.Critical, true},
-		"one store of two":     {"", service.Stores, message.Warning, false},
+		"no store answers":     {"", check.AlertStores, message.Critical, true},
+		"one store of two":     {"", check.AlertStores, message.Warning, false},
 		"its backup has ended": {"dcs", "snapshot_failed", message.Warning, true},
 		"another cluster":      {"other", "snapshot_failed", message.Warning, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				alerts := []service.Alert{}
+				alerts := []serviceAlert{}
 				if asked := r.FormValue("cluster"); asked == "" || asked == c.cluster {
-					alerts = append(alerts, service.Alert{Cluster: c.cluster,
+					alerts = append(alerts, serviceAlert{Cluster: c.cluster,
 						Name: message.Code(c.alert), Severity: c.severity, What: "the cause"})
 				}
 				_ = json.NewEncoder(w).Encode(alerts)

@@ -96,7 +96,7 @@ func (s survey) hostOf(v foundMember) (host config.Host, localOn string) {
 		return config.Host(v.host), ""
 	}
 	name, _ := os.Hostname() // without one, the member is only local
-	if elsewhere := (Draft{Host: name, found: &Cluster{members: s.voters}}).hostFromElsewhere(v); elsewhere != "" {
+	if elsewhere := (Draft{Host: name, found: &FoundCluster{members: s.voters}}).hostFromElsewhere(v); elsewhere != "" {
 		return config.Host(elsewhere), name
 	}
 	return "local", ""

@@ -88,13 +88,13 @@ func (c *recoveredConfig) recoverFrom(ctx context.Context, source *wiring.Source
 	if err := source.UseKeys(t); err != nil {
 		return nil, err
 	}
-	c.file = cmp.Or(c.env.ConfigFile, wiring.RecoveredFile())
-	got, err := wiring.RecoverConfig(ctx, t, c.file)
+	c.file = cmp.Or(c.env.ConfigFile, setup.RecoveredFile())
+	got, err := setup.Recover(ctx, t.Cluster, t.RecoverRequest(c.file))
 	if err != nil {
 		return nil, err
 	}
 	c.cluster, c.note, c.text = got.Backup.Cluster, &got.Note, got.Text
-	wiring.WarnOfOutdatedKey(c.env.App, got.NewerUnsigned, c.file)
+	got.WarnOfOutdatedKey(c.env.Operator, c.file)
 
 	if err := c.refuseOtherEndpoints(); err != nil {
 		return nil, err
@@ -261,7 +261,7 @@ func (c *recoveredConfig) continueWith(ctx context.Context, source *wiring.Sourc
 	}
 	c.env.PrintNote("continuing with %s", c.file)
 	if c.note != nil {
-		source.WarnOfUnusedKey(c.env.App, clusters[i], c.file)
+		setup.WarnOfUnusedKey(c.env.Operator, source.Source, clusters[i], c.file)
 	}
 	if wasUntrusted {
 		return c, c.replace(c.text)

@@ -102,10 +102,10 @@ type repairRun struct {
 	*wiring.Target
 	repairFlags
 	program    Program
-	plain      cli.Streams    // for the commands that it runs
-	discovered *setup.Cluster // nil unless this call has written the only configuration
-	rebuild    *rebuildRun    // nil unless the configuration was recovered, and the rebuild is open
-	file       string         // the configuration of the remedies; "" if they find it themselves
+	plain      cli.Streams         // for the commands that it runs
+	discovered *setup.FoundCluster // nil unless this call has written the only configuration
+	rebuild    *rebuildRun         // nil unless the configuration was recovered, and the rebuild is open
+	file       string              // the configuration of the remedies; "" if they find it themselves
 
 	checked  *check.Result // the last one
 	initial  *check.Result // the first one

@@ -24,7 +24,7 @@ import (
 // discoverUnlessConfigured makes the cluster of this machine that of the call, if there is no configuration. It writes
 // one beside the spool, so that the remedies can be continued and undone like any other run. With a configuration, with
 // --store, or if a person has edited that of an earlier repair, it returns nil.
-func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlags) (*setup.Cluster, error) {
+func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlags) (*setup.FoundCluster, error) {
 	if f.source.Given() {
 		return nil, refuseDataDirBesideStore(env, f)
 	}
@@ -66,7 +66,7 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 		return nil, message.Usage("ETCDCTL_USER has no password: write NAME:PASSWORD, or set ETCDCTL_PASSWORD")
 	}
 	env.Reporter.Say("Searching for etcd on this machine ...")
-	found, err := env.InspectCluster(ctx, flags, search)
+	found, err := setup.Inspect(ctx, env.Session, flags, search)
 	if err != nil {
 		return nil, explainFailedSearch(err, f)
 	}
@@ -145,7 +145,7 @@ func refuseDistribution(d kube.Distribution, cluster string) error {
 }
 
 // useEditedFile makes the configuration of an earlier repair that of the call, if a person has edited it.
-func useEditedFile(env *wiring.Env, flags config.Flags, found *setup.Cluster) (isUsed bool, _ error) {
+func useEditedFile(env *wiring.Env, flags config.Flags, found *setup.FoundCluster) (isUsed bool, _ error) {
 	file, err := setup.FindEditedRepair(flags, found)
 	if file != "" {
 		env.ConfigFile = file

@@ -62,7 +62,7 @@ func runConfigRecover(ctx context.Context, env *wiring.Env, name string, from wi
 	if err != nil {
 		return err
 	}
-	got, err := wiring.RecoverConfig(ctx, t, to)
+	got, err := setup.Recover(ctx, t.Cluster, t.RecoverRequest(to))
 	if err == nil {
 		err = writeRecovered(env.App, got, to)
 	}
@@ -80,14 +80,14 @@ func runConfigRecover(ctx context.Context, env *wiring.Env, name string, from wi
 				setup.DescribeChartUpgrade(kube.Release{Namespace: got.Note.ChartNamespace}, got.Keys.Signers))
 		}
 	}
-	wiring.WarnOfOutdatedKey(env.App, got.NewerUnsigned, to)
+	got.WarnOfOutdatedKey(env.Operator, to)
 	return err
 }
 
 // chooseRecoveredFile returns the file to write without --file. It leaves the configuration of a service alone.
 func chooseRecoveredFile(a *cli.App) string {
 	const here = "requorum.yaml"
-	file := wiring.RecoveredFile()
+	file := setup.RecoveredFile()
 	if _, err := os.Lstat(file); err != nil || file == here || os.Getenv(config.FileVariable) != "" {
 		return file
 	}

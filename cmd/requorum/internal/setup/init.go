@@ -174,7 +174,7 @@ func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) err
 // inspectForInit completes the flags, and finds their cluster. cfg is the configuration that gets the cluster, or nil.
 // The caller calls undo when it ends, also after an error.
 func inspectForInit(ctx context.Context, env *wiring.Env, cfg *config.Config, name string,
-	f *initFlags) (found *setup.Cluster, undo func(), err error) {
+	f *initFlags) (found *setup.FoundCluster, undo func(), err error) {
 	if err := errors.Join(env.ReadEtcdctl(&f.SourceFlags, name), f.CompleteURLs()); err != nil {
 		return nil, func() {}, err
 	}
@@ -183,7 +183,8 @@ func inspectForInit(ctx context.Context, env *wiring.Env, cfg *config.Config, na
 	}
 	asked := f.ConfigFlags(name)
 	asked.StatefulSet = f.pods
-	found, err = env.InspectCluster(ctx, asked, setup.Search{DataDir: f.dataDir, SSHUser: f.sshUser, Configured: cfg})
+	found, err = setup.Inspect(ctx, env.Session, asked,
+		setup.Search{DataDir: f.dataDir, SSHUser: f.sshUser, Configured: cfg})
 	if err != nil {
 		return nil, undo, f.askForClientCert(err)
 	}

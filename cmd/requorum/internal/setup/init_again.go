@@ -129,7 +129,7 @@ func draftMembers(ctx context.Context, t *wiring.Target, f initFlags) (setup.Dra
 		reach.TLS = *cl.TLS
 	}
 
-	found, err := t.InspectCluster(ctx, reach,
+	found, err := setup.Inspect(ctx, t.Env.Session, reach,
 		setup.Search{DataDir: f.dataDir, InOutage: true, SSHUser: f.sshUser, Configured: t.Config})
 	if err != nil {
 		return setup.Draft{}, err

@@ -2,30 +2,13 @@ package wiring
 
 import (
 	"context"
-	"os"
 	"path/filepath"
-	"slices"
 
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/config"
-	"github.com/requorum/requorum/internal/archive"
-	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/setup"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
-// This file reads a configuration from the stores of flags, for config recover and for repair.
-
-// RecoveredFile returns the file that a recovered configuration gets unless a person names one.
-func RecoveredFile() string {
-	if named := os.Getenv(config.FileVariable); named != "" {
-		return named
-	}
-	if service := setup.DefaultFile(); setup.ServiceFor(service) != nil {
-		return service
-	}
-	return "requorum.yaml"
-}
+// This file opens the stores of flags that have a configuration, for config recover and for repair.
 
 // NamesConnection reports whether a flag describes a running etcd.
 func (f *SourceFlags) NamesConnection() bool {
@@ -64,72 +47,8 @@ func (f *SourceFlags) UseKeys(t *Target) error {
 	return t.AddSigners(f.Signers, t.Settings.IdentityFile)
 }
 
-// RecoverConfig returns the newest configuration in the stores of a cluster by flags, adapted to the file to. It writes
-// nothing, and uses nothing that the configuration names.
-func RecoverConfig(ctx context.Context, t *Target, to string) (setup.Recovered, error) {
-	repo, err := t.Repository(ctx)
-	if err != nil {
-		return setup.Recovered{}, err
-	}
-	m, err := setup.NewestConfigured(ctx, repo, func(err error) {
-		t.PrintNote("warning: %v; the backup before it is read", err)
-	})
-	if err != nil {
-		return setup.Recovered{}, t.AddOtherClusters(ctx, err)
-	}
-
-	ids, err := t.Identities()
-	if err != nil {
-		return setup.Recovered{}, err
-	}
-	username, password, err := ReadEtcdctlUser(t.App)
-	if err != nil {
-		return setup.Recovered{}, err
-	}
-
-	return setup.Recovery{
-		Found: t.Config, Cluster: t.Settings, Repository: repo, Identities: ids, IdentityFile: t.IdentityFile, To: to,
-		Username: username, Password: password, UsesFoundSpool: t.Flags.Changed("spool-dir"),
-		FindPoint: func(ctx context.Context, r history.Request) (*history.Finder, history.Point, error) {
-			return t.FindPointIn(ctx, repo, r)
-		},
-		Note: t.PrintNote,
-	}.Recover(ctx, m)
-}
-
-// WarnOfOutdatedKey warns of newer backups that no given signer has signed. They are no error, because anyone who can
-// write to the store can put them there. to is the recovered configuration, or - if none is written.
-func WarnOfOutdatedKey(a *cli.App, unsigned []catalog.Snapshot, to string) {
-	if len(unsigned) == 0 {
-		return
-	}
-	a.PrintNote("warning: your key file may be outdated: the store has %s with no valid signature, such as %s. FIRST "+
-		"look for a newer copy of the file. If you find one, %s this command with it. Otherwise an intruder may have "+
-		"written to the store", catalog.Count(len(unsigned), "newer backup"), unsigned[0].ID, describeRestart(to))
-}
-
-// WarnOfUnusedKey warns if the flags name a signer that the cluster in the recovered configuration lacks.
-func (f *SourceFlags) WarnOfUnusedKey(a *cli.App, cl *config.Cluster, recovered string) {
-	var identity *archive.IdentityFile
-	if f.IdentityFile != "" {
-		identity, _ = archive.ReadIdentityFile(f.IdentityFile) // the configuration has its own
-	}
-
-	signers, _ := config.ReadSigners(f.Signers, identity)
-	isUnknown := func(s config.Signer) bool { return !slices.Contains(cl.Signers, s) }
-	if slices.ContainsFunc(signers, isUnknown) {
-		a.PrintNote("warning: the given key names a further signer, and is not used, because %s was recovered with "+
-			"another one. To use it, %s this command", recovered, describeRestart(recovered))
-	}
-}
-
-// describeRestart returns the words before "this command" for a new recovery into the file to.
-func describeRestart(to string) string {
-	switch {
-	case to == "-":
-		return "repeat"
-	case setup.ServiceFor(to) != nil:
-		return "move all files out of " + filepath.Dir(to) + ", and repeat"
-	}
-	return "remove " + to + ", and repeat"
+// RecoverRequest returns the request to recover a configuration into a file, with the login in etcdctl's variables.
+func (env *Env) RecoverRequest(to string) setup.RecoverRequest {
+	return setup.RecoverRequest{To: to, UsesFoundSpool: env.Flags.Changed("spool-dir"),
+		ReadLogin: func() (string, string, error) { return ReadEtcdctlUser(env.App) }}
 }

@@ -32,7 +32,7 @@ func TestSilentServerIsAskedOnce(t *testing.T) {
 	}
 	for failure, wantOnce := range map[error]bool{etcd.ErrSilent: true, etcd.ErrTLS: false} {
 		asked := 0
-		o := Options{Dial: func(*config.Config) (*etcd.Client, error) {
+		o := inspectOptions{dial: func(*config.Config) (*etcd.Client, error) {
 			asked++
 			return nil, failure
 		}}

@@ -18,12 +18,11 @@ import (
 	"github.com/requorum/requorum/internal/network"
 	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/local"
-	"github.com/requorum/requorum/restore/ssh"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// A Cluster is what init has found out about a cluster.
-type Cluster struct {
+// A FoundCluster is what [Inspect] has found out about a cluster.
+type FoundCluster struct {
 	reached config.Flags // how it answered
 	members []foundMember
 	scopes  []foundScope
@@ -70,7 +69,7 @@ func (m foundMember) complete() bool {
 	return m.flags != nil && m.flags.DataDir != "" && m.service != hostapi.Service{} && m.container.Obstacle == ""
 }
 
-func (c *Cluster) complete() bool {
+func (c *FoundCluster) complete() bool {
 	if c.distribution != nil {
 		return false
 	}
@@ -79,7 +78,7 @@ func (c *Cluster) complete() bool {
 }
 
 // checkMembers makes the members a comment if the configuration would be rejected with them, so that backups work.
-func (c *Cluster) checkMembers() {
+func (c *FoundCluster) checkMembers() {
 	flags := c.reached
 	flags.Stores = []string{"file:///"} // the real ones were not tried yet, and a directory can hang
 	parse := func() error {
@@ -92,7 +91,7 @@ func (c *Cluster) checkMembers() {
 }
 
 // String describes the cluster for a person, with warnings.
-func (c *Cluster) String() string {
+func (c *FoundCluster) String() string {
 	var names, here []string
 	for _, m := range c.members {
 		names = append(names, cmp.Or(m.Name, "one that was never started"))
@@ -155,26 +154,14 @@ func (c *Cluster) String() string {
 	return text
 }
 
-// Options are what [Inspect] needs from the program.
-type Options struct {
-	Dial func(*config.Config) (*etcd.Client, error) // to the only cluster of a configuration
-	// Hosts returns the hosts with the SSH settings of a configuration. Earlier ones are no longer used.
-	Hosts func(*config.Config) (*ssh.Hosts, error)
-	User  string // tried before root on other machines
-	// SudoUser has started this process with sudo, or is "".
-	SudoUser string
-	// Announce, if set, gets the members on other machines with their addresses, before the first login.
-	Announce func(hosts []string)
-	Search
-}
-
 // A ChoiceError means that the user must name the cluster, because there is not exactly one on this machine.
 type ChoiceError string
 
 func (e ChoiceError) Error() string { return string(e) }
 
 // connect asks the cluster of the flags in each way, until one works. containers are those of its endpoints.
-func connect(ctx context.Context, f config.Flags, here machine, containers []string, o Options) (found *Cluster,
+func connect(ctx context.Context, f config.Flags, here machine, containers []string,
+	o inspectOptions) (found *FoundCluster,
 	cfg *config.Config, err error) {
 	for _, way := range connectionOptions(f, here.withClientURLs()) {
 		if len(way.Stores) == 0 {
@@ -186,7 +173,7 @@ func connect(ctx context.Context, f config.Flags, here machine, containers []str
 		for _, only := range cfg.Clusters {
 			only.Members = here.asMembers(containers)
 		}
-		found = &Cluster{reached: way}
+		found = &FoundCluster{reached: way}
 		err = found.ask(ctx, cfg, here.servers, o)
 		// A silent server has not looked at the certificate, so another one cannot help.
 		if err == nil || len(way.Endpoints) == 1 && errors.Is(err, etcd.ErrSilent) {
@@ -197,7 +184,7 @@ func connect(ctx context.Context, f config.Flags, here machine, containers []str
 }
 
 // inspectOthers finds out how the members on other machines run.
-func (c *Cluster) inspectOthers(ctx context.Context, cfg *config.Config, o Options) error {
+func (c *FoundCluster) inspectOthers(ctx context.Context, cfg *config.Config, o inspectOptions) error {
 	c.noteMissingContainers()
 	var others []string
 	for _, m := range c.members {
@@ -205,8 +192,8 @@ func (c *Cluster) inspectOthers(ctx context.Context, cfg *config.Config, o Optio
 			others = append(others, m.Name+" ("+strings.TrimPrefix(host, "ssh://")+")")
 		}
 	}
-	if len(others) > 0 && o.Announce != nil {
-		o.Announce(others)
+	if len(others) > 0 && o.announce != nil {
+		o.announce(others)
 	}
 	err := c.logInOnOthers(ctx, cfg, o)
 	if c.isDead {
@@ -266,8 +253,8 @@ func connectionOptions(f config.Flags, servers []local.Server) (ways []config.Fl
 }
 
 // ask asks for members, and for the keys of agents.
-func (c *Cluster) ask(ctx context.Context, cfg *config.Config, servers []local.Server, o Options) error {
-	client, err := o.Dial(cfg)
+func (c *FoundCluster) ask(ctx context.Context, cfg *config.Config, servers []local.Server, o inspectOptions) error {
+	client, err := o.dial(cfg)
 	if err != nil {
 		return err
 	}
