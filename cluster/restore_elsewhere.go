@@ -11,9 +11,9 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-// Elsewhere returns the cluster that --as names. Its data comes from the backups or members of c. Without --as, it
+// elsewhere returns the cluster that --as names. Its data comes from the backups or members of c. Without --as, it
 // returns c.
-func (c *Cluster) Elsewhere(ctx context.Context, f *RestoreRequest) (*Cluster, error) {
+func (c *Cluster) elsewhere(ctx context.Context, f *RestoreRequest) (*Cluster, error) {
 	if f.As == "" {
 		if f.Members != "" {
 			return nil, message.Usage("--members is for a cluster built elsewhere: name it with --as")

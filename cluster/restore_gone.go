@@ -8,8 +8,8 @@ import (
 	"github.com/requorum/requorum/internal/setting"
 )
 
-// ApplyGone adds the flags for which --gone stands, and says what it gives up.
-func (c *Cluster) ApplyGone(ctx context.Context, f *RestoreRequest) error {
+// applyGone adds the flags for which --gone stands, and says what it gives up.
+func (c *Cluster) applyGone(ctx context.Context, f *RestoreRequest) error {
 	if err := c.CheckGone(ctx, f.Gone); err != nil {
 		return err
 	}

@@ -4,23 +4,125 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/config"
-	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/datadir"
-	"github.com/requorum/requorum/storage/catalog"
-	"github.com/requorum/requorum/storage/repository"
 )
 
-// This file has the options of restore --data-dir, which reaches no host.
+// A DataDirRequest is the first call of a restore that reaches no host. Its operator stops and starts etcd.
+type DataDirRequest struct {
+	RestoreRequest
+	Layout          datadir.Layout // of the new cluster; the backup has the defaults
+	DataDir, WALDir string         // of the member on this machine
+}
 
-// HostlessOptions returns the options of a restore without hosts.
-func (c *Cluster) HostlessOptions(ctx context.Context, f RestoreRequest) (o datadir.Options, err error) {
+// Validate returns an error for a point or a source that is wrong for every cluster.
+func (r DataDirRequest) Validate() error {
+	if err := r.ValidatePoint(); err != nil {
+		return err
+	}
+	if kind, _, _ := strings.Cut(r.From, ":"); kind == "survivor" {
+		return message.Usage("--from %s needs a way to its host: give its database as "+
+			"--from file:DATA_DIR/member/snap/db", r.From)
+	}
+	return nil
+}
+
+// A DataDirOperator is the user who takes the steps between the calls of a restore without hosts.
+type DataDirOperator interface {
+	// Watch returns where the run on a cluster is shown. It is called once, before the other methods.
+	Watch(*Cluster) restore.Progress
+	// ShowPlan shows a plan that is carried out without a question.
+	ShowPlan(restore.Plan)
+	// ConfirmConditions shows a plan, and returns an error unless the user confirms each condition of the questions.
+	ConfirmConditions(context.Context, restore.Plan, datadir.Questions) error
+}
+
+// errOnlyPlanned ends a restore with [RestoreRequest.Plan] before it writes anything.
+var errOnlyPlanned = errors.New("only the plan is asked for")
+
+// RestoreDataDir writes the data dir of a cluster with one member. For several members, or with Patroni, it writes the
+// file of a decision, from which each host installs its data dir. It only reads the stores.
+//
+// op can be nil. A restore that needs a decision is then [datadir.ErrNeedsDecision]. The other errors are those of
+// [datadir.Begin]. The result has the plan also beside an error, as far as it is filled.
+func (c *Cluster) RestoreDataDir(ctx context.Context, r DataDirRequest, op DataDirOperator) (datadir.Result, error) {
+	if err := r.Validate(); err != nil {
+		return datadir.Result{}, err
+	}
+	if d := c.Settings.Distribution; d != "" && r.As == "" {
+		return datadir.Result{}, d.Refusal(c.Settings.Name)
+	}
+	if err := c.Spool().Ready(0); err != nil {
+		return datadir.Result{}, err
+	}
+
+	ctx, end := WaitOnce(ctx)
+	defer end()
+	c.UseConfiguredQueue(ctx)
+	r.At, r.ChecksLaterWrites = r.point(), true
+	o, err := c.hostlessOptions(ctx, r.RestoreRequest, op)
+	if err != nil {
+		return datadir.Result{}, err
+	}
+
+	first := datadir.Request{Layout: r.Layout, As: r.As, DataDir: r.DataDir, WALDir: r.WALDir,
+		Confirm: func(ctx context.Context, plan restore.Plan, q datadir.Questions) error {
+			return r.confirm(ctx, op, plan, q)
+		}}
+	first.Without = r.Without
+	if op != nil {
+		first.FileDir = c.chooseDecisionDir(r.DataDir)
+	}
+
+	result, err := datadir.Begin(c.WaitWhileBusy(ctx), o, first)
+	if err == nil || errors.Is(err, errOnlyPlanned) {
+		return result, nil
+	}
+	if needsBackups := !strings.HasPrefix(r.From, "file:") && r.From != restore.FromEmpty; needsBackups {
+		err = c.askForKeyFirst(ctx, err)
+	}
+	return result, c.AddOtherClusters(ctx, err)
+}
+
+// confirm shows the plan, and asks what the request has not answered. Without an operator, there is no such question.
+func (r DataDirRequest) confirm(ctx context.Context, op DataDirOperator, plan restore.Plan, q datadir.Questions) error {
+	q.HasPatroni = q.HasPatroni && !r.Yes
+	switch {
+	case r.Plan:
+		return errOnlyPlanned
+	case op == nil:
+		return q.Refusal()
+	case len(q.Conditions()) > 0:
+		return op.ConfirmConditions(ctx, plan, q)
+	}
+	op.ShowPlan(plan)
+	return nil
+}
+
+// chooseDecisionDir returns the directory for the file of a decision: the working directory if that can take it, and
+// otherwise the spool.
+func (c *Cluster) chooseDecisionDir(dataDir string) string {
+	isWritable := unix.Access(".", unix.W_OK) == nil
+	if isWritable && !disk.IsSameFile(".", dataDir) {
+		return "."
+	}
+	return c.Spool().Dir
+}
+
+// hostlessOptions returns the options of a restore without hosts. op can be nil.
+func (c *Cluster) hostlessOptions(ctx context.Context, f RestoreRequest, op DataDirOperator) (o datadir.Options,
+	err error) {
+	if op != nil {
+		f.Progress = op.Watch(c)
+	}
 	if err := cmp.Or(c.validateSource(f), f.validateValues()); err != nil {
 		return o, err
 	}
@@ -48,75 +150,4 @@ func (c *Cluster) HostlessOptions(ctx context.Context, f RestoreRequest) (o data
 		o.PatroniTLS.ServerName = ""
 	}
 	return o, err
-}
-
-// A Recording is what a call may write to the stores after a restore without hosts.
-type Recording struct {
-	// Repository is nil if the call may write nothing. Obstacle is the reason then.
-	Repository *repository.Repository
-	Obstacle   string
-	// MayBackUp reports that a backup of this call would be like the earlier ones.
-	MayBackUp bool
-	// IsConfigured reports that the earlier backups come from a configuration.
-	IsConfigured bool
-}
-
-// FindRecording decides what the stores get of the restore with this plan. A copy leaves no record, and neither does a
-// snapshot file without any backup.
-func (c *Cluster) FindRecording(ctx context.Context, plan restore.Plan) Recording {
-	if plan.Elsewhere != "" {
-		return Recording{}
-	}
-	repo, err := c.Repository(ctx)
-	if err != nil {
-		return Recording{Obstacle: err.Error()}
-	}
-
-	h := history.Load(ctx, repo)
-	backups, err := h.Snaps, h.SnapsErr
-	isOfSource := func(b catalog.Snapshot) bool { return plan.Source.Line == "" || b.Line == plan.Source.Line }
-	switch {
-	case slices.ContainsFunc(backups, isOfSource):
-	case err != nil:
-		return Recording{Obstacle: err.Error()}
-	case plan.Source.Line == "":
-		return Recording{}
-	default:
-		return Recording{Obstacle: "this call names no store with the backups of " + plan.Cluster}
-	}
-
-	newest := slices.MaxFunc(backups, func(a, b catalog.Snapshot) int { return a.Time.Compare(b.Time) })
-	m, err := repo.Manifest(ctx, newest)
-	if err != nil && c.IsByFlags() {
-		return Recording{Obstacle: fmt.Sprintf("whether the backups are signed is unknown: %v", err)}
-	}
-	if c.Settings.CannotSign() || (m.Signature != "" && c.Settings.SigningKey == "") {
-		return Recording{Obstacle: "the backups are signed, and this call has no signing key", IsConfigured: true}
-	}
-
-	_, err = repo.ForWriting(ctx)
-	lacksRecipients := errors.Is(err, repository.ErrPlainText)
-	lacksConfiguration := len(m.Config) > 0 && c.IsByFlags()
-	return Recording{Repository: repo, MayBackUp: !lacksRecipients && !lacksConfiguration, IsConfigured: len(m.Config) > 0}
-}
-
-// Apply makes the options write what the recording allows. endpoints are those of the restored members.
-func (r Recording) Apply(c *Cluster, o *datadir.Options, endpoints []string) {
-	o.Repository, o.Backup = nil, nil
-	if r.Repository != nil {
-		o.Repository = r.Repository
-	}
-	if !r.MayBackUp {
-		return
-	}
-
-	own, cl := *c, *c.Settings
-	own.Settings, cl.Endpoints = &cl, nil
-	for _, e := range endpoints {
-		cl.Endpoints = append(cl.Endpoints, config.URL(e))
-	}
-	o.Backup = func(ctx context.Context, run string) (string, error) {
-		result, err := own.Take(ctx, r.Repository, TakeFlags{run: run}, c.Reporter())
-		return result.ID, err
-	}
 }

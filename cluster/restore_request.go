@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/decide"
+	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
@@ -16,6 +17,9 @@ import (
 
 // A RestoreRequest has the flags of restore, rollback and replace-member.
 type RestoreRequest struct {
+	Plan bool // only plans, and changes nothing
+	Yes  bool // answers the ordinary question, and no refusal
+
 	At, Before, From string
 	Resume           bool
 	TakeOver         string
@@ -48,6 +52,37 @@ type RestoreRequest struct {
 	elsewhere *restore.Elsewhere
 	// onlyDiagnoses means that nothing is restored, so that agents are left out if their files cannot be used.
 	onlyDiagnoses bool
+}
+
+// A RollbackRequest names the run to undo.
+type RollbackRequest struct {
+	RestoreRequest
+	Run string // empty for the latest one
+}
+
+// A ReplaceRequest names the member to replace.
+type ReplaceRequest struct {
+	RestoreRequest
+	Member string
+}
+
+// ValidatePoint returns an error if At and Before name no state. It needs no cluster.
+func (f RestoreRequest) ValidatePoint() error {
+	if _, err := history.ParseRef(f.At, time.Now()); err != nil {
+		return err
+	}
+	if f.Before != "" && f.At != "" {
+		return message.Usage("--before finds the revision itself: without --at")
+	}
+	return nil
+}
+
+// point returns At or Before, as package restore takes them.
+func (f RestoreRequest) point() string {
+	if f.Before != "" {
+		return restore.BeforeKey + f.Before
+	}
+	return f.At
 }
 
 var serverVersion = regexp.MustCompile(`^\d+\.\d+\.\d+$`)
@@ -142,7 +177,8 @@ func (c *Cluster) RefuseUnknownMember(arg, name string) error {
 		names = append(names, m.Name)
 	}
 	if !slices.Contains(names, name) {
-		return message.Usage("%s: cluster %s has no such member; it has %s", arg, c.Settings.Name, strings.Join(names, ", "))
+		return message.Usage("%s: cluster %s has no such member; it has %s", arg, c.Settings.Name,
+			strings.Join(names, ", "))
 	}
 	return nil
 }

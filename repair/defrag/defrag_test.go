@@ -30,7 +30,7 @@ func TestRefusals(t *testing.T) {
 		{"3.6.0", plenty, true, Report{NoSpace: true, Live: &dbfile.LiveSize{Bytes: 1 << 30}}, "--quota-backend-bytes"},
 	} {
 		c.plan.Members = []Member{{Version: c.version, Free: c.free, InUse: 1 << 30, Quota: 1 << 30}}
-		if got := fmt.Sprint(Options{AcceptRisk: c.accept}.refuse(c.plan)); !strings.Contains(got, c.want) {
+		if got := fmt.Sprint(options{AcceptRisk: c.accept}.refuse(c.plan)); !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %s", c, got)
 		}
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// Options configure [Run].
-type Options struct {
+// options are what a run needs of its cluster and its operator.
+type options struct {
 	Cluster string
 	Client  *etcd.Client
 	Quota   int64 // of members that report none, or 0

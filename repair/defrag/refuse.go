@@ -17,7 +17,7 @@ const logRoom = 64 << 20
 const staysFull = "the cluster takes no writes until there is room"
 
 // refuse returns why a plan must not be carried out, or nil.
-func (o Options) refuse(r Report) error {
+func (o options) refuse(r Report) error {
 	var found []agents.Refusal
 	for _, m := range r.Members {
 		if r.NoSpace && r.Live != nil && m.Quota > 0 && r.Live.Bytes >= m.Quota {
@@ -41,7 +41,7 @@ func (o Options) refuse(r Report) error {
 }
 
 // refuseUnusedStores refuses a compaction if the backup, which is in these stores, may not outlast it.
-func (o Options) refuseUnusedStores(stores []string) error {
+func (o options) refuseUnusedStores(stores []string) error {
 	isUsed := func(store string) bool { return slices.Contains(o.UsedStores, store) }
 	if !o.Compact || o.AcceptRisk || slices.ContainsFunc(stores, isUsed) {
 		return nil
@@ -121,6 +121,6 @@ func (r Report) refuseTooLarge(m Member) agents.Refusal {
 		Offering(raise, message.After("delete keys that are not needed"))
 }
 
-func (o Options) adviseCheck(err error) error {
+func (o options) adviseCheck(err error) error {
 	return &message.Error{Err: err, Offer: message.Of(message.Run("check", o.Cluster))}
 }

@@ -25,15 +25,14 @@ var (
 const catchUpTime = 2 * time.Minute
 
 type run struct {
-	Options
+	options
 	report    Report
 	clusterID uint64
 }
 
-// Run plans, takes a backup, and defragments one member at a time. It stops at the first failure. The report is valid
-// also with an error.
-func Run(ctx context.Context, o Options) (Report, error) {
-	r := &run{Options: o, report: Report{Cluster: o.Cluster, Compact: o.Compact}}
+// defragmentAll is the work of [Run].
+func defragmentAll(ctx context.Context, o options) (Report, error) {
+	r := &run{options: o, report: Report{Cluster: o.Cluster, Compact: o.Compact}}
 	err := r.findMembers(ctx)
 	if err == nil {
 		err = r.planAndAct(ctx)
@@ -41,10 +40,10 @@ func Run(ctx context.Context, o Options) (Report, error) {
 	return r.report, err
 }
 
-// RunScheduled is [Run] without a person. It does nothing, and asks no host, unless [Report.IsWorthwhile].
-func RunScheduled(ctx context.Context, o Options) (Report, error) {
+// defragmentIfWorthwhile is the work of [RunScheduled].
+func defragmentIfWorthwhile(ctx context.Context, o options) (Report, error) {
 	o.Confirm = func(context.Context, Report) (bool, error) { return true, nil }
-	r := &run{Options: o, report: Report{Cluster: o.Cluster}}
+	r := &run{options: o, report: Report{Cluster: o.Cluster}}
 	err := r.findMembers(ctx)
 	switch {
 	case err != nil, !r.report.IsWorthwhile():

@@ -189,6 +189,9 @@ func (f *DecisionFile) openDatabase() (io.ReadCloser, error) {
 	return database, nil
 }
 
+// Path returns the path by which the file was opened.
+func (f *DecisionFile) Path() string { return f.path }
+
 // IsReceipt reports whether the file is the copy that a data dir has.
 func (f *DecisionFile) IsReceipt() bool { return f.Member != "" }
 

@@ -8,11 +8,10 @@ import (
 	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/message"
 )
 
 func NewReplaceMemberCommand(env *wiring.Env) *cobra.Command {
-	var f wiring.RestoreFlags
+	var f cluster.ReplaceRequest
 	cmd := &cobra.Command{
 		Use:   "replace-member [CLUSTER] NAME",
 		Short: "Replace one lost member while the others keep serving",
@@ -24,7 +23,13 @@ It refuses (exit code 14) to replace a healthy member. After an interruption, th
 and "requorum rollback" abandons the replacement.`,
 		Args: env.ExactArgs("CLUSTER", "NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runReplaceMember(cmd.Context(), env, args[0], args[1], f)
+			t, err := env.Target(args[0])
+			if err != nil {
+				return err
+			}
+			f.Member = args[1]
+			env.OutliveHangup(t.Spool().Dir, t.Settings.Name)
+			return RunReplaceMember(cmd.Context(), env.App, t.Cluster, f, roleOf(env))
 		},
 	}
 	flags := cmd.Flags()
@@ -40,34 +45,12 @@ and "requorum rollback" abandons the replacement.`,
 	return cmd
 }
 
-func runReplaceMember(ctx context.Context, env *wiring.Env, name, member string, f wiring.RestoreFlags) error {
-	t, err := env.Target(name)
-	if err != nil {
-		return err
+// RunReplaceMember replaces a member, and prints the plan or the result.
+func RunReplaceMember(ctx context.Context, a *cli.App, c *cluster.Cluster, r cluster.ReplaceRequest, role Role) error {
+	t := &terminal{App: a}
+	result, err := c.ReplaceMember(ctx, r, t)
+	if r.Plan {
+		return t.showPlanned(result.Plan, err, role)
 	}
-	if err := t.RefuseUnknownMember(member, member); err != nil {
-		return err
-	}
-	if f.ReplaceHealthy != "" && f.ReplaceHealthy != member {
-		return message.Usage("--replace-healthy %s: the member to replace is %s", f.ReplaceHealthy, member)
-	}
-	healthy := f.ReplaceHealthy
-	f.ReplaceHealthy = "" // of a restore it is the cluster's name
-	t.OutliveHangup(t.Spool().Dir, t.Settings.Name)
-	ctx, end := cluster.WaitOnce(ctx)
-	defer end()
-	t.SayAsking()
-	t.AskAhead(ctx)
-	t.Narrate()
-	r, err := t.Restorer(ctx, t.Request(f))
-	if err != nil {
-		return err
-	}
-	r.ReplaceHealthy = healthy
-	if f.Plan {
-		plan, err := r.PlanReplace(ctx, member)
-		return showPlan(t, plan, err)
-	}
-	report, err := r.ReplaceMember(ctx, member)
-	return showRestore(t, report, err)
+	return t.showResult(result.Report, err, role)
 }

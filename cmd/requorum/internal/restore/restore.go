@@ -4,26 +4,21 @@ package restore
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"slices"
 	"strings"
+
+	"github.com/requorum/requorum/restore/summary"
 
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/cluster"
-	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/config"
-	"github.com/requorum/requorum/internal/archive"
-	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
 )
 
 func NewRestoreCommand(env *wiring.Env) *cobra.Command {
-	f := wiring.RestoreFlags{ChecksLaterWrites: true}
+	var f wiring.RestoreFlags
 	var local hostlessFlags
 	cmd := &cobra.Command{
 		Use:   "restore [CLUSTER] [ID]",
@@ -65,7 +60,8 @@ accepts the risk. After an interruption, repeat the same command.`,
 				return err
 			}
 			if local.isHostless() {
-				call := hostlessCall{hostlessFlags: local, env: env, cluster: strings.Join(args, ""), flags: f}
+				call := hostlessCall{hostlessFlags: local, env: env, terminal: &terminal{App: env.App},
+					name: strings.Join(args, ""), request: f.RestoreRequest}
 				return call.run(cmd.Context())
 			}
 			if err := cli.RequireName(env.App, cmd); err != nil {
@@ -74,8 +70,14 @@ accepts the risk. After an interruption, repeat the same command.`,
 			if strings.HasPrefix(f.From, "file:") && env.LacksStore(&local.source) {
 				return cluster.RefuseWithoutDataDir(message.Repeat())
 			}
-			f.Source = local.source
-			return runRestore(cmd.Context(), env, strings.Join(args, ""), f)
+			if err := f.ValidatePoint(); err != nil {
+				return err
+			}
+			c, err := openForRun(env, &local.source, strings.Join(args, ""))
+			if err != nil {
+				return err
+			}
+			return RunRestore(cmd.Context(), env.App, c, f.RestoreRequest, roleOf(env))
 		},
 	}
 	flags := cmd.Flags()
@@ -119,133 +121,43 @@ func readArgument(env *wiring.Env, name, arg string) error {
 	return cli.MoveToFlag(env.App, arg, "at", arg)
 }
 
-// readPoint checks --at before any host or store is asked, and turns --before into it.
-func readPoint(f *wiring.RestoreFlags) error {
-	if _, err := history.ParseRef(f.At, cli.Now()); err != nil {
-		return err
-	}
-	if f.Before == "" {
-		return nil
-	}
-
-	if f.At != "" {
-		return message.Usage("--before finds the revision itself: without --at")
-	}
-	f.At = restore.BeforeKey + f.Before
-	return nil
-}
-
-// prepareRestore returns the restore for restore and rollback, and the cluster that it builds: name, or the one of
-// --as.
-func prepareRestore(ctx context.Context, env *wiring.Env, name string,
-	f wiring.RestoreFlags) (*wiring.Target, *restore.Restorer, error) {
+// openForRun returns the cluster of a restore or a rollback. The database of an unfinished run stays in the spool.
+func openForRun(env *wiring.Env, source *wiring.SourceFlags, name string) (*cluster.Cluster, error) {
 	env.Resumes = true
-	if err := readPoint(&f); err != nil {
-		return nil, nil, err
-	}
-	t, err := env.TargetOr(&f.Source, name)
+	t, err := env.TargetOr(source, name)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	if t.IsByFlags() {
-		wiring.SuggestMissingKey(ctx, t)
-		return nil, nil, t.RefuseWithoutHosts()
+	if !t.IsByFlags() { // which is refused
+		env.OutliveHangup(t.Spool().Dir, name)
 	}
-	t.OutliveHangup(t.Spool().Dir, name)
-	if t.Cluster, err = t.Elsewhere(ctx, &f.RestoreRequest); err != nil {
-		return nil, nil, err
-	}
-	if err := t.Spool().Ready(0); err != nil {
-		return nil, nil, err
-	}
-	t.SayAsking()
-	t.AskAhead(ctx)
-	if err := t.ApplyGone(ctx, &f.RestoreRequest); err != nil {
-		return nil, nil, err
-	}
-	t.Narrate()
-	t.Summary.Gone = f.Gone
-	r, err := t.Restorer(ctx, t.Request(f))
-	return t, r, err
+	return t.Cluster, nil
 }
 
-func runRestore(ctx context.Context, env *wiring.Env, name string, f wiring.RestoreFlags) error {
-	ctx, end := cluster.WaitOnce(ctx)
-	defer end()
-	t, r, err := prepareRestore(ctx, env, name, f)
+// RunRestore restores a cluster on its hosts, and prints the plan or the result.
+func RunRestore(ctx context.Context, a *cli.App, c *cluster.Cluster, r cluster.RestoreRequest, role Role) error {
+	if flag, isMissing := c.FindMissingKey(ctx); isMissing { // the refusal offers a restore with --data-dir
+		a.SuggestKey(flag)
+	}
+	t := &terminal{App: a, summary: summary.Writer{Gone: r.Gone}}
+	result, err := c.Restore(ctx, r, t)
+	if r.Plan {
+		return t.showPlanned(result.Plan, err, role)
+	}
+	return t.showResult(result.Report, err, role)
+}
+
+// RunDemoRestore restores the members of the demo without a question, and prints the report.
+func RunDemoRestore(ctx context.Context, a *cli.App, c *cluster.Cluster) (restore.Report, error) {
+	t := &terminal{App: a, summary: summary.Writer{HasOwnMembers: true}}
+	r, err := c.Restorer(ctx, cluster.RestoreRequest{Progress: t.Watch(c)})
 	if err != nil {
-		return err
+		return restore.Report{}, err
 	}
-
-	if f.Plan {
-		plan, err := r.Plan(ctx)
-		return showPlan(t, plan, err)
+	report, err := r.Run(ctx)
+	a.Reporter.Close()
+	if report.Run != "" {
+		t.showReport(c.Settings.Name, report)
 	}
-
-	report, err := r.Run(t.WaitWhileBusy(ctx))
-	if report.OK && f.Members != "" {
-		t.PrintNote("%s is not configured yet: add it to the configuration, with the members of %s and stores: [%s], "+
-			"so that it is backed up from now on", f.As, f.Members, strings.Join(t.Settings.Stores, ", "))
-	}
-	return showRestore(t, report, err)
-}
-
-// showPlan prints a plan, if there is one, and returns err.
-func showPlan(t *wiring.Target, plan restore.Plan, err error) error {
-	t.Reporter.Close()
-	if t.JSON() {
-		if err != nil {
-			return err
-		}
-		return t.PrintJSON(plan)
-	}
-	if plan.TargetRevision > 0 || plan.Replace != nil { // else planning has ended before it had a source
-		t.PrintPlan(t.Out, plan)
-	}
-	if err == nil && !t.IsRemedy {
-		fmt.Fprintln(t.Prose(t.Out), "Nothing was changed. To do it:", t.Repeat(nil, "plan", "dry-run"))
-	}
-	return err
-}
-
-// showRestore prints the report of a run, also if the run failed, and returns err.
-func showRestore(t *wiring.Target, report restore.Report, err error) error {
-	t.Reporter.Close()
-	if report.Run == "" {
-		return err
-	}
-	if report.Backup != "" && t.Settings.CannotSign() {
-		defer t.PrintNote("This machine cannot sign backups yet: %s", archive.AddSigner(t.Settings.Name))
-	}
-	if t.JSON() {
-		return t.PrintResult(report, err)
-	}
-	showDetail(t, t.Settings.Name, report)
-	if errors.Is(err, restore.ErrPartly) && repairTellsResult(t, report) {
-		t.Summary.Findings(report)
-		return cli.CodeError{Code: exitcode.Partly}
-	}
-	_, isUnfinished := errors.AsType[*restore.Stopped](err)
-	switch isStep := t.IsRebuilding && !isUnfinished; {
-	case isStep && err == nil:
-		t.Summary.Findings(report)
-		return nil
-	case isStep && errors.Is(err, restore.ErrAgents):
-		t.Summary.Findings(report)
-		return cli.CodeError{Code: exitcode.Agents}
-	}
-	if t.IsRemedy && err == nil {
-		t.Summary.ReportStep(report, t.Settings.Name)
-		return nil
-	}
-	t.Summary.Report(report, t.Settings.Name)
-	return err
-}
-
-// repairTellsResult reports whether a repair goes on to say all that the result would: that machines are gone, and how
-// to replace them. It does not know the steps for a control plane.
-func repairTellsResult(t *wiring.Target, report restore.Report) bool {
-	hasControlPlane := func(m config.Member) bool { return m.ServiceProperties().HasControlPlane }
-	return t.IsRemedy && len(report.Gone) > 0 && slices.Equal(report.PartlyKinds, []string{"left_out"}) &&
-		!slices.ContainsFunc(t.Settings.Members, hasControlPlane)
+	return report, err
 }

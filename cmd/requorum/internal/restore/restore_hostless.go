@@ -4,21 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/datadir"
 )
 
@@ -85,9 +79,10 @@ func (f *hostlessFlags) validate(cmd *cobra.Command) error {
 // A hostlessCall is one of the three calls.
 type hostlessCall struct {
 	hostlessFlags
-	env     *wiring.Env
-	cluster string // as the command line names it; can be empty
-	flags   wiring.RestoreFlags
+	env      *wiring.Env
+	terminal *terminal
+	name     string // of the cluster, as the command line has it; can be empty
+	request  cluster.RestoreRequest
 }
 
 func (c hostlessCall) run(ctx context.Context) (err error) {
@@ -106,119 +101,32 @@ func (c hostlessCall) run(ctx context.Context) (err error) {
 	return err
 }
 
-// errOnlyShown ends a call with --plan before it writes anything.
-var errOnlyShown = errors.New("the plan is only shown")
-
 func (c hostlessCall) begin(ctx context.Context) error {
-	ctx, end := cluster.WaitOnce(ctx)
-	defer end()
-	t, o, err := c.openSource(ctx)
+	request := cluster.DataDirRequest{RestoreRequest: c.request, Layout: c.layout, DataDir: c.dataDir, WALDir: c.walDir}
+	if err := request.Validate(); err != nil {
+		return err
+	}
+
+	c.env.Named = c.name // no command knows the copy of --as
+	var t *wiring.Target
+	var err error
+	if strings.HasPrefix(request.From, "file:") { // which needs no store
+		t, err = wiring.TargetOrStoreless(c.env, &c.source, c.name)
+	} else {
+		t, err = c.env.TargetOr(&c.source, c.name)
+	}
 	if err != nil {
 		return err
 	}
 
-	c.layout.Without = c.flags.Without
-	result, err := datadir.Begin(t.WaitWhileBusy(ctx), o, datadir.Request{
-		Layout: c.layout, As: c.flags.As, DataDir: c.dataDir, WALDir: c.walDir, FileDir: c.chooseFileDir(t),
-		Confirm: func(ctx context.Context, plan restore.Plan, q datadir.Questions) error {
-			return c.confirm(ctx, t, plan, q)
-		},
-	})
-
-	needsBackups := !strings.HasPrefix(c.flags.From, "file:") && c.flags.From != restore.FromEmpty
-	if needsBackups {
-		err = wiring.AskForKeyFirst(ctx, t, err)
-	}
-
+	result, err := t.RestoreDataDir(ctx, request, c.terminal)
 	switch {
-	case errors.Is(err, errOnlyShown):
-		return showPlan(t, result.Plan, nil)
 	case err != nil:
-		return t.AddOtherClusters(ctx, err)
+		return err
+	case request.Plan:
+		return c.terminal.showPlanned(result.Plan, nil, Typed)
 	}
-	return c.showBegun(t, result)
-}
-
-// openSource returns the cluster and the options of the first call. A snapshot file needs no store.
-func (c *hostlessCall) openSource(ctx context.Context) (t *wiring.Target, o datadir.Options, err error) {
-	if err := readPoint(&c.flags); err != nil {
-		return nil, o, err
-	}
-
-	c.env.Named = c.cluster // no command knows the copy of --as
-	switch kind, _, _ := strings.Cut(c.flags.From, ":"); kind {
-	case "survivor":
-		return nil, o, message.Usage("--from %s needs a way to its host: give its database as "+
-			"--from file:DATA_DIR/member/snap/db", c.flags.From)
-	case "file":
-		t, err = wiring.TargetOrStoreless(c.env, &c.source, c.cluster)
-	default:
-		t, err = c.env.TargetOr(&c.source, c.cluster)
-	}
-	if err != nil {
-		return nil, o, err
-	}
-	if d := t.Settings.Distribution; d != "" && c.flags.As == "" {
-		return nil, o, d.Refusal(t.Settings.Name)
-	}
-	if err := t.Spool().Ready(0); err != nil {
-		return nil, o, err
-	}
-
-	t.UseConfiguredQueue(ctx)
-	t.Narrate()
-	o, err = t.HostlessOptions(ctx, t.Request(c.flags))
-	return t, o, err
-}
-
-// chooseFileDir returns the directory for the file of the decision: the working directory if that can take it, and
-// otherwise the spool.
-func (c hostlessCall) chooseFileDir(t *wiring.Target) string {
-	isWritable := unix.Access(".", unix.W_OK) == nil
-	if isWritable && !disk.IsSameFile(".", c.dataDir) {
-		return "."
-	}
-	return t.Spool().Dir
-}
-
-// confirm shows the plan, and asks what the flags have not answered.
-func (c hostlessCall) confirm(ctx context.Context, t *wiring.Target, plan restore.Plan, q datadir.Questions) error {
-	if c.flags.Plan {
-		return errOnlyShown
-	}
-
-	q.HasPatroni = q.HasPatroni && !c.flags.Yes
-	conditions := q.Conditions()
-	if len(conditions) == 0 {
-		t.PrintPlan(c.text(), plan)
-		return nil
-	}
-
-	t.PrintPlan(t.Err, plan)
-	if !cli.IsTerminal(t.In) {
-		return q.Refusal()
-	}
-	for _, condition := range conditions {
-		isTrue, err := t.AskWhether(ctx, condition)
-		if err != nil {
-			return err
-		}
-		if !isTrue {
-			return fmt.Errorf("nothing was written, because you have not confirmed that %s", condition)
-		}
-	}
-	return nil
-}
-
-// text returns where the lines for people go.
-func (c hostlessCall) text() io.Writer {
-	switch {
-	case c.env.JSON() && c.env.Quiet:
-		return io.Discard
-	case c.env.JSON():
-		return c.env.Err
-	}
-	return c.env.Out
+	return c.showBegun(t.Cluster, result)
 }
 
 func (c hostlessCall) install(ctx context.Context) error {
@@ -235,50 +143,18 @@ func (c hostlessCall) install(ctx context.Context) error {
 	return c.showInstalled(result)
 }
 
-// storeWait limits the wait for the stores before the proof, because Patroni is held meanwhile.
-const storeWait = 10 * time.Second
-
 func (c hostlessCall) finish(ctx context.Context) error {
 	file, err := datadir.OpenDecision(c.decision)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	plan := file.Plan
 
-	t, err := wiring.TargetOrStoreless(c.env, &c.source, cmp.Or(c.cluster, plan.Elsewhere, plan.Cluster))
+	t, err := wiring.TargetOrStoreless(c.env, &c.source, cmp.Or(c.name, file.Plan.Elsewhere, file.Plan.Cluster))
 	if err != nil {
 		return err
 	}
-	t.OutliveHangup(t.Spool().Dir, plan.Cluster)
-	t.Narrate()
-	o, err := t.HostlessOptions(ctx, t.Request(c.flags))
-	if err != nil {
-		return err
-	}
-
-	endpoints, err := file.Locate(ctx, o)
-	if err != nil {
-		return err
-	}
-	limited, cancel := context.WithTimeout(ctx, storeWait)
-	defer cancel()
-	recording := t.FindRecording(limited, plan)
-	recording.Apply(t.Cluster, &o, endpoints)
-
-	report, err := datadir.Finish(ctx, o, file.Decision)
-	report.Unrecorded = cmp.Or(recording.Obstacle, report.Unrecorded)
-	var removeErr error
-	switch {
-	case !report.OK || file.IsReceipt():
-	case report.Unrecorded != "": // another call needs the decision
-		removeErr = file.RemoveDatabase(ctx)
-	default:
-		removeErr = file.Remove()
-	}
-	if removeErr != nil {
-		err = errors.Join(err, fmt.Errorf("%w: delete %s, which has all keys in plain text: %w", restore.ErrPartly,
-			c.decision, removeErr))
-	}
-	return c.showFinished(t, file, report, recording, err)
+	c.env.OutliveHangup(t.Spool().Dir, file.Plan.Cluster)
+	report, recording, err := t.FinishDataDir(ctx, file, c.request, c.terminal)
+	return c.showFinished(t.Cluster, file, report, recording, err)
 }

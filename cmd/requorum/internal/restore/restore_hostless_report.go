@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/cluster"
-	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setting"
@@ -28,16 +27,16 @@ type written struct {
 }
 
 func (c hostlessCall) say(format string, args ...any) {
-	fmt.Fprintf(c.env.Prose(c.text()), format+"\n", args...)
+	fmt.Fprintf(c.env.Prose(c.terminal.text()), format+"\n", args...)
 }
 
 // sayCommand prints a complete command on one line.
-func (c hostlessCall) sayCommand(line string) { fmt.Fprintf(c.text(), "     %s\n", line) }
+func (c hostlessCall) sayCommand(line string) { fmt.Fprintf(c.terminal.text(), "     %s\n", line) }
 
 // showBegun prints the result of the first call, and the commands that follow.
-func (c hostlessCall) showBegun(t *wiring.Target, result datadir.Result) error {
-	t.Reporter.Close()
-	out := written{Result: result, LastCommand: t.Spell(c.lastCommand(t, result.Decision))}
+func (c hostlessCall) showBegun(target *cluster.Cluster, result datadir.Result) error {
+	c.env.Reporter.Close()
+	out := written{Result: result, LastCommand: c.env.Spell(c.lastCommand(target, result.Decision))}
 	if result.DataDir == "" {
 		out.Commands = map[string]string{}
 		for _, m := range result.Plan.Members {
@@ -46,8 +45,8 @@ func (c hostlessCall) showBegun(t *wiring.Target, result datadir.Result) error {
 	}
 
 	switch {
-	case t.JSON():
-		return t.PrintJSON(out)
+	case c.env.JSON():
+		return c.env.PrintJSON(out)
 	case result.DataDir == "":
 		c.showSteps(out)
 	case result.Plan.Elsewhere != "":
@@ -94,26 +93,26 @@ func (c hostlessCall) showSteps(out written) {
 }
 
 // lastCommand returns the command that proves the cluster of a decision.
-func (c hostlessCall) lastCommand(t *wiring.Target, decision string) message.Command {
+func (c hostlessCall) lastCommand(target *cluster.Cluster, decision string) message.Command {
 	// A person starts etcd in between, often in another directory, so the command has absolute paths.
 	if absolute, err := filepath.Abs(decision); err == nil {
 		decision = absolute
 	}
 
-	command := message.Run("restore", t.Settings.Name).Command.With(message.Flag{Name: "--finish", Value: decision})
-	if deadline := t.Flags.Lookup("agent-deadline"); deadline.Changed {
+	command := message.Run("restore", target.Settings.Name).Command.With(message.Flag{Name: "--finish", Value: decision})
+	if deadline := c.env.Flags.Lookup("agent-deadline"); deadline.Changed {
 		command = command.With(message.Flag{Name: "--agent-deadline", Value: deadline.Value.String()})
 	}
 
 	// Only a configuration can sign the record.
-	signer := t.SignerHere()
-	switch mayMeanOtherMachines := len(t.Settings.Endpoints) > 0; {
-	case !t.IsByFlags():
-		command.Program = t.Command()
+	signer := target.SignerHere()
+	switch mayMeanOtherMachines := len(target.Settings.Endpoints) > 0; {
+	case !target.IsByFlags():
+		command.Program = target.Command()
 	case signer != nil && !mayMeanOtherMachines:
 		command.Program, command.Inherits = signer.Command(), message.NoFlags
 	}
-	return command.With(message.Each("--accept-unverified", c.flags.AcceptUnverified...)...)
+	return command.With(message.Each("--accept-unverified", c.request.AcceptUnverified...)...)
 }
 
 // hostCommand returns the command that writes the data dir of a member.
@@ -177,15 +176,14 @@ func (c hostlessCall) showInstalled(result datadir.Result) error {
 }
 
 // showFinished prints the report of the last call, and what is left to do. It returns err.
-func (c hostlessCall) showFinished(t *wiring.Target, file *datadir.DecisionFile, report restore.Report,
-	r cluster.Recording,
-	err error) error {
-	t.Reporter.Close()
+func (c hostlessCall) showFinished(target *cluster.Cluster, file *datadir.DecisionFile,
+	report restore.Report, r cluster.Recording, err error) error {
+	c.env.Reporter.Close()
 	if report.Run == "" {
 		return err
 	}
-	if !t.JSON() {
-		ShowReport(t, file.Plan.Cluster, report)
+	if !c.env.JSON() {
+		c.terminal.showReport(file.Plan.Cluster, report)
 	}
 	if report.OK {
 		c.showCopies(file)
@@ -194,13 +192,13 @@ func (c hostlessCall) showFinished(t *wiring.Target, file *datadir.DecisionFile,
 	switch hasEnded := report.Error == ""; {
 	case !hasEnded:
 	case report.Unrecorded != "":
-		c.showUnrecorded(t, report.Unrecorded, r)
+		c.showUnrecorded(target, report.Unrecorded, r)
 	case r.Repository != nil && !r.MayBackUp:
 		c.say("The restore is recorded. Unless the service runs, take a backup now, in your usual way.")
 	}
 
-	if t.JSON() {
-		return t.PrintResult(report, err)
+	if c.env.JSON() {
+		return c.env.PrintResult(report, err)
 	}
 	return err
 }
@@ -219,19 +217,19 @@ func (c hostlessCall) showCopies(file *datadir.DecisionFile) {
 }
 
 // showUnrecorded prints the command that records the restore on the machine that takes the backups.
-func (c hostlessCall) showUnrecorded(t *wiring.Target, why string, r cluster.Recording) {
+func (c hostlessCall) showUnrecorded(target *cluster.Cluster, why string, r cluster.Recording) {
 	finishWith := func(decision string) message.Command {
-		return message.Run("restore", t.Settings.Name).Command.
+		return message.Run("restore", target.Settings.Name).Command.
 			With(message.Flag{Name: "--finish", Value: decision}).
-			With(message.Each("--without", c.flags.Without...)...)
+			With(message.Each("--without", c.request.Without...)...)
 	}
 	c.say("The restore is not recorded, so the next backup raises an alarm: %s.", message.SafeLine(why))
 
-	if signer := t.SignerHere(); r.IsConfigured && signer != nil {
+	if signer := target.SignerHere(); r.IsConfigured && signer != nil {
 		c.say("To record it with the configuration of this machine, run:")
-		if hasOtherEndpoints(t.Settings, signer.Settings) {
-			endpoints := message.Each("--endpoints", strings.Join(setting.Texts(t.Settings.Endpoints), ","))
-			c.sayCommand(message.Run("config update", t.Settings.Name).With(endpoints...).String())
+		if hasOtherEndpoints(target.Settings, signer.Settings) {
+			endpoints := message.Each("--endpoints", strings.Join(setting.Texts(target.Settings.Endpoints), ","))
+			c.sayCommand(message.Run("config update", target.Settings.Name).With(endpoints...).String())
 		}
 		c.sayCommand(finishWith(c.decision).String())
 		return
@@ -239,15 +237,16 @@ func (c hostlessCall) showUnrecorded(t *wiring.Target, why string, r cluster.Rec
 
 	command := finishWith(filepath.Base(c.decision))
 	if !r.IsConfigured {
-		command = t.WithSource(command)
+		command = c.env.WithSource(command)
 	}
 	c.say("Copy %s to the machine that takes the backups, and run there, as the user who takes them:", c.decision)
 	c.sayCommand(command.String())
 
-	hasConfiguration := t.ReadableConfig().Clusters[t.Settings.Name] != nil // which config recover does not overwrite
-	if r.IsConfigured && t.IsByFlags() && !hasConfiguration {
+	// config recover overwrites no configuration.
+	hasConfiguration := c.env.ReadableConfig().Clusters[target.Settings.Name] != nil
+	if r.IsConfigured && target.IsByFlags() && !hasConfiguration {
 		c.say("If that machine is lost, this one can take its place:")
-		c.sayCommand(t.WithSource(message.Run("config recover", t.Settings.Name).Command).String())
+		c.sayCommand(c.env.WithSource(message.Run("config recover", target.Settings.Name).Command).String())
 		c.sayCommand(finishWith(c.decision).String())
 	}
 }

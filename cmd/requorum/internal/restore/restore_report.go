@@ -9,7 +9,6 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
 )
@@ -21,14 +20,14 @@ type reportWriter struct {
 	cluster string
 }
 
-// ShowReport prints the report of a run as text. It needs [wiring.Target.Narrate].
-func ShowReport(t *wiring.Target, cluster string, r restore.Report) {
-	showDetail(t, cluster, r)
-	t.Summary.Report(r, cluster)
+// showReport prints the report of a run as text.
+func (t *terminal) showReport(cluster string, r restore.Report) {
+	t.showDetail(cluster, r)
+	t.summary.Report(r, cluster)
 }
 
 // showDetail prints what -v adds to the summary of a run.
-func showDetail(t *wiring.Target, cluster string, r restore.Report) {
+func (t *terminal) showDetail(cluster string, r restore.Report) {
 	if !t.IsDetailed() {
 		return
 	}

@@ -2,7 +2,6 @@ package restore
 
 import (
 	"context"
-	"errors"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -10,7 +9,6 @@ import (
 	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/restore"
 )
 
 func NewRollbackCommand(env *wiring.Env) *cobra.Command {
@@ -30,7 +28,12 @@ It needs a configuration. To undo restore --data-dir, stop etcd, and put the old
 			if err := cli.RequireName(env.App, cmd); err != nil {
 				return err
 			}
-			return runRollback(cmd.Context(), env, args[0], strings.Join(args[1:], ""), f)
+			c, err := openForRun(env, &wiring.SourceFlags{}, args[0])
+			if err != nil {
+				return err
+			}
+			r := cluster.RollbackRequest{RestoreRequest: f.RestoreRequest, Run: strings.Join(args[1:], "")}
+			return RunRollback(cmd.Context(), env.App, c, r, roleOf(env))
 		},
 	}
 	flags := cmd.Flags()
@@ -43,31 +46,12 @@ It needs a configuration. To undo restore --data-dir, stop etcd, and put the old
 	return cmd
 }
 
-func runRollback(ctx context.Context, env *wiring.Env, name, run string, f wiring.RestoreFlags) error {
-	ctx, end := cluster.WaitOnce(ctx)
-	defer end()
-	t, r, err := prepareRestore(ctx, env, name, f)
-	if err != nil {
-		return err
+// RunRollback undoes a run, and prints the plan or the result.
+func RunRollback(ctx context.Context, a *cli.App, c *cluster.Cluster, r cluster.RollbackRequest, role Role) error {
+	t := &terminal{App: a}
+	result, err := c.Rollback(ctx, r, t)
+	if r.Plan {
+		return t.showPlanned(result.Plan, err, role)
 	}
-	if f.Plan {
-		return rollbackDryRun(ctx, t, r, run)
-	}
-	report, err := r.Rollback(ctx, run)
-	return showRestore(t, report, err)
-}
-
-// rollbackDryRun plans the rollback, and answers the question with no.
-func rollbackDryRun(ctx context.Context, t *wiring.Target, r *restore.Restorer, run string) error {
-	var planned restore.Plan
-	r.DryRun = true
-	r.Confirm = func(_ context.Context, plan restore.Plan) (bool, error) {
-		planned = plan
-		return false, nil
-	}
-	_, err := r.Rollback(ctx, run)
-	if errors.Is(err, restore.ErrDeclined) {
-		err = nil
-	}
-	return showPlan(t, planned, err)
+	return t.showResult(result.Report, err, role)
 }

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/check/runs"
+	"github.com/requorum/requorum/cluster"
+
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/check"
@@ -61,11 +64,11 @@ func runRuns(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags,
 	}
 	all := []clusterRuns{}
 	for _, t := range targets {
-		runs, err := readRuns(ctx, t, start, last)
+		found, err := readRuns(ctx, env.App, t.Cluster, start, last)
 		if err != nil {
 			return err
 		}
-		all = append(all, runs)
+		all = append(all, found)
 	}
 	if env.JSON() {
 		return env.PrintJSON(all)
@@ -80,54 +83,25 @@ func runRuns(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags,
 	return env.Table([]string{"CLUSTER", "RUN", "KIND", "OUTCOME", "STARTED", "TOOK", "HOST", "WHAT"}, rows)
 }
 
-// readRuns returns the last runs of the cluster since a time (last 0: all of them), and the unfinished one. Stores and
-// hosts that do not answer cause warnings.
-func readRuns(ctx context.Context, t *wiring.Target, from time.Time, last int) (clusterRuns, error) {
-	found := clusterRuns{Cluster: t.Settings.Name, Runs: []catalog.Run{}}
-	repo, err := t.Repository(ctx)
+// readRuns returns the runs of a cluster, and prints what the table leaves out.
+func readRuns(ctx context.Context, a *cli.App, c *cluster.Cluster, since time.Time, last int) (clusterRuns, error) {
+	name := c.Settings.Name
+	stored, earlier, err := runs.List(ctx, c, since, last)
 	if err != nil {
-		return found, err
+		return clusterRuns{}, err
 	}
-	records := repo.ListRecords(ctx, from)
-	shown, earlier := records.Runs(), 0
-	if last > 0 {
-		earlier = max(0, len(shown)-last)
-	}
-	runs, err := records.ReadAcknowledged(ctx, shown[earlier:])
-	if err != nil {
-		t.PrintNote("warning: runs of %s: %v", t.Settings.Name, err)
-	}
-	found.Runs = append(found.Runs, runs...)
 	if earlier > 0 {
-		t.PrintNote("%s: %s since %s not shown: --last 0 shows all", t.Settings.Name,
-			catalog.Count(earlier, "earlier run"), from.Format(time.RFC3339))
+		a.PrintNote("%s: %s since %s not shown: --last 0 shows all", name, catalog.Count(earlier, "earlier run"),
+			since.Format(time.RFC3339))
 	}
-	for _, path := range cli.FindHangupOutput(t.Spool().Dir, t.Settings.Name) {
-		if info, err := os.Stat(path); err == nil && info.ModTime().After(from) {
-			t.PrintNote("%s: a command has lost its terminal, and its output is in %s", t.Settings.Name, path)
+	for _, path := range cli.FindHangupOutput(c.Spool().Dir, name) {
+		if info, err := os.Stat(path); err == nil && info.ModTime().After(since) {
+			a.PrintNote("%s: a command has lost its terminal, and its output is in %s", name, path)
 		}
 	}
-	found.Unfinished, err = unfinishedRun(ctx, t)
-	return found, err
-}
 
-// unfinishedRun returns the restore that the hosts remember as unfinished, or nil.
-func unfinishedRun(ctx context.Context, t *wiring.Target) (*restore.HostRun, error) {
-	if !t.Restorable() {
-		return nil, t.NoPods
-	}
-	r, err := t.Restorer(ctx, t.Request(wiring.RestoreFlags{}))
-	if err != nil {
-		return nil, err
-	}
-	last, err := r.Latest(ctx)
-	if err != nil {
-		t.PrintNote("warning: what the hosts of %s remember: %v", t.Settings.Name, err)
-	}
-	if last == nil || last.Ended {
-		return nil, nil
-	}
-	return last, nil
+	unfinished, err := runs.FindUnfinished(ctx, c)
+	return clusterRuns{Cluster: name, Unfinished: unfinished, Runs: append([]catalog.Run{}, stored...)}, err
 }
 
 // rows returns the runs as rows of a table.

@@ -159,18 +159,7 @@ func demoProduct(ctx context.Context, env *wiring.Env, configFile string) (p dem
 		})
 	}
 	p.Restore = func(ctx context.Context) (restore.Report, error) {
-		t.Narrate()
-		t.Summary.HasOwnMembers = true
-		r, err := t.Restorer(ctx, t.Request(wiring.RestoreFlags{Yes: true}))
-		if err != nil {
-			return restore.Report{}, err
-		}
-		report, err := r.Run(ctx)
-		t.Reporter.Close()
-		if report.Run != "" {
-			restorecmd.ShowReport(t, t.Settings.Name, report)
-		}
-		return report, err
+		return restorecmd.RunDemoRestore(ctx, t.App, t.Cluster)
 	}
 	history := t.Clone() // the history commands load the configuration themselves
 	history.ConfigFile = configFile

@@ -11,8 +11,6 @@ import (
 // RestoreFlags are the flags of restore, rollback and replace-member.
 type RestoreFlags struct {
 	cluster.RestoreRequest
-	Plan, Yes bool
-	Source    SourceFlags // only restore has them
 }
 
 // Add adds the flags that both commands have.

@@ -7,8 +7,6 @@ import (
 	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/progress"
-	"github.com/requorum/requorum/restore"
-	"github.com/requorum/requorum/restore/summary"
 )
 
 // A Target is a cluster together with the terminal of its command.
@@ -16,8 +14,6 @@ type Target struct {
 	*Env
 	*cluster.Cluster
 	Reporter *progress.Reporter
-	Progress restore.Progress // of restores, if it is not the reporter
-	Summary  *summary.Writer  // see Narrate; nil for other commands
 }
 
 // Bridge returns a cluster with the terminal of env, or nil.
@@ -54,16 +50,4 @@ func (t *Target) WithOwnLogins(log *slog.Logger) (own *Target, logOut func()) {
 	own = t.WithLog(log)
 	own.SSH = nil
 	return own, own.LogOut
-}
-
-// Request returns the request of the flags, with the questions and the progress of the terminal.
-func (t *Target) Request(f RestoreFlags) cluster.RestoreRequest {
-	if !f.Yes && !f.Plan {
-		f.Askable = t.askable
-	}
-	if !f.Yes {
-		f.Confirm = t.confirm
-	}
-	f.Progress = t.Progress
-	return f.RestoreRequest
 }
