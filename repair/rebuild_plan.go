@@ -2,10 +2,6 @@ package repair
 
 import "slices"
 
-// The code in rebuild*.go has what a repair does beyond its ordinary remedies, after it has recovered the
-// configuration: it finds out whether all machines are new, and plans the commands that make a cluster of them. It
-// restores nothing itself.
-
 // RebuildFacts are what was seen of the machines, without any conclusion.
 type RebuildFacts struct {
 	Machines []Machine // of the members that are not given up

@@ -171,3 +171,10 @@ func (r Repair) completeRemedy(remedy diagnosis.Remedy, known Known) diagnosis.R
 	}
 	return remedy.WithSource(r.Source)
 }
+
+// HasRestored reports whether a restore is among the applied remedies.
+func (r Result) HasRestored() bool {
+	return slices.ContainsFunc(r.Applied, func(c diagnosis.Cause) bool {
+		return c.Remedy != nil && c.Remedy.Action == diagnosis.Restore
+	})
+}

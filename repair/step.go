@@ -5,12 +5,6 @@ import (
 	"github.com/requorum/requorum/internal/message"
 )
 
-// A Request has the flags of repair that change how a remedy is applied.
-type Request struct {
-	Plan bool // nothing is changed
-	Yes  bool // answers the ordinary question
-}
-
 // A Step is how one remedy is applied. It does not change what the remedy does.
 type Step struct {
 	IsSkipped bool           // a plan is asked for, and the remedy has no plan to show

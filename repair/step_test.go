@@ -32,7 +32,7 @@ func TestChooseStep(t *testing.T) {
 		{diagnosis.EndAlarm, 0, callerAsks, confirmed, skipped},
 		{diagnosis.Backup, 0, Step{}, Step{}, skipped},
 	} {
-		for request, want := range map[Request]Step{
+		for request, want := range map[*Request]Step{
 			{}: c.plain, {Yes: true}: c.withYes, {Plan: true}: c.withPlan, {Plan: true, Yes: true}: c.withPlan,
 		} {
 			got := request.ChooseStep(diagnosis.Remedy{Action: c.action, Purpose: c.purpose})

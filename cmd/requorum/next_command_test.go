@@ -58,7 +58,7 @@ func TestLastLineIsACommand(t *testing.T) {
 
 func TestRefusalOfStoreHasItsRemedy(t *testing.T) {
 	got := reported(t, &storage.Error{Op: "put", Kind: storage.ErrRefused, Advice: "raise the limit"})
-	if strings.Contains(got, cli.RepairCause) || !strings.Contains(got, "first:  raise the limit") {
+	if strings.Contains(got, message.FixCause) || !strings.Contains(got, "first:  raise the limit") {
 		t.Errorf("the next step is not the advice of the store:\n%s", got)
 	}
 }

@@ -119,6 +119,9 @@ func Repeat(flags ...Flag) Choice { return Choice{Command: Command{Flags: flags}
 // After returns the choice to do something by hand, and then to repeat the present call.
 func After(step string) Choice { return Choice{First: step} }
 
+// FixCause is the condition for repeating a command that has failed.
+const FixCause = "fix the cause above"
+
 // String returns what the person does, without its condition and its result.
 func (c Choice) String() string {
 	switch {

@@ -64,9 +64,6 @@ func (a *App) choicesAfter(err error) []message.Choice {
 	return a.choicesByKind(err)
 }
 
-// RepairCause is the condition for repeating a command that has failed.
-const RepairCause = "fix the cause above"
-
 // choicesByKind returns the choices for an error of a package that knows no commands.
 func (a *App) choicesByKind(err error) []message.Choice {
 	list := message.Run("list").Noting("shows the backups")
@@ -91,7 +88,7 @@ func (a *App) choicesByKind(err error) []message.Choice {
 	case isOfStore && errors.Is(ofStore, syscall.EROFS):
 		return []message.Choice{message.After("make the read-only file system of the store writable")}
 	case isOfStore:
-		return []message.Choice{message.After(cmp.Or(ofStore.Advice, RepairCause))}
+		return []message.Choice{message.After(cmp.Or(ofStore.Advice, message.FixCause))}
 	case errors.As(err, new(*etcd.Unusable)):
 		return []message.Choice{message.Run("check").Noting("shows the cause, and how to repair it")}
 	}

@@ -2,7 +2,6 @@ package repair
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -30,7 +29,7 @@ type repaired struct {
 	Cluster  string                  `json:"cluster"`
 	OK       bool                    `json:"ok"`      // etcd is healthy now, and was compared with its backups
 	Members  []repair.Seen           `json:"members"` // before any remedy
-	Steps    []repairStep            `json:"steps"`
+	Steps    []repair.StepReport     `json:"steps"`
 	Causes   []diagnosis.CauseReport `json:"causes"`   // that are left
 	Problems check.Problems          `json:"problems"` // of the last check
 	Unseen   []string                `json:"unseen"`
@@ -43,26 +42,13 @@ type repaired struct {
 	mayBeEmptied bool // etcd is healthy, but its keys suggest an empty start
 }
 
-// A repairStep is a remedy that was applied, or planned.
-type repairStep struct {
-	Cause   diagnosis.CauseReport `json:"cause"`
-	Command string                `json:"command,omitempty"` // empty for a start, and for the end of an alarm
-	Code    int                   `json:"code"`
-	Result  json.RawMessage       `json:"result,omitempty"` // what the command prints with -o json
-}
+// text returns where the account of the repair goes.
+func (r *repairRun) text() io.Writer { return console{r.env.App}.text() }
 
-// text returns where the lines for people go.
-func (r *repairRun) text() io.Writer {
-	if r.JSON() {
-		return r.Prose(r.Err)
-	}
-	return r.Prose(r.Out)
-}
-
-func (r *repairRun) say(format string, args ...any) { fmt.Fprintf(r.text(), format+"\n", args...) }
+func (r *repairRun) say(format string, args ...any) { r.Console.Say(format, args...) }
 
 func (r *repairRun) showCause(what string) {
-	if first := r.checked.First; first != "" && !slices.Contains(r.shown, first) {
+	if first := r.Checked.First; first != "" && !slices.Contains(r.shown, first) {
 		r.shown = append(r.shown, first)
 		r.say("FIRST:  %s.", first)
 	}
@@ -112,7 +98,7 @@ func (r *repairRun) showRemedy(c diagnosis.Cause) {
 
 // warnOfStarts prints what speaks against the start commands of members. The plan of a restore does that itself.
 func (r *repairRun) warnOfStarts(names []string) {
-	for _, m := range r.checked.Facts.Members {
+	for _, m := range r.Checked.Facts.Members {
 		if m.Machine == nil || !slices.Contains(names, m.Name) {
 			continue
 		}
@@ -125,9 +111,9 @@ func (r *repairRun) warnOfStarts(names []string) {
 // reportStarts prints the starts that have succeeded since the last check. The diagnosis names those that have failed.
 func (r *repairRun) reportStarts(ctx context.Context) {
 	var started, waiting []string
-	for _, m := range r.checked.Facts.Members {
+	for _, m := range r.Checked.Facts.Members {
 		switch {
-		case !slices.Contains(r.starting, m.Name), r.checked.Facts.HasDied(m):
+		case !slices.Contains(r.starting, m.Name), r.Checked.Facts.HasDied(m):
 		case m.Answer == diagnosis.Serves, m.Answer == diagnosis.NoLeader:
 			started = append(started, m.Name)
 		default:
@@ -140,7 +126,7 @@ func (r *repairRun) reportStarts(ctx context.Context) {
 	}
 
 	r.say("  ok  etcd is started on %s", strings.Join(started, ", "))
-	members, _ := r.MemberHosts() // the start has reported an error
+	members, _ := r.Cluster.MemberHosts() // the start has reported an error
 	for _, note := range restore.DescribeBackground(ctx, members, started) {
 		r.say("  note: %s", message.SafeLine(note))
 	}
@@ -148,18 +134,18 @@ func (r *repairRun) reportStarts(ctx context.Context) {
 
 // finish prints what is left and the result, and returns the exit code. failed is the error of a remedy, or nil.
 func (r *repairRun) finish(result repair.Result, failed error) error {
-	report := repaired{Cluster: r.Settings.Name, Steps: append([]repairStep{}, r.steps...),
-		Causes: []diagnosis.CauseReport{}, Problems: r.checked.Problems,
-		Unseen:  append([]string{}, r.checked.UnseenHosts()...),
+	report := repaired{Cluster: r.Cluster.Settings.Name, Steps: append([]repair.StepReport{}, r.Steps...),
+		Causes: []diagnosis.CauseReport{}, Problems: r.Checked.Problems,
+		Unseen:  append([]string{}, r.Checked.UnseenHosts()...),
 		Members: append([]repair.Seen{}, result.Seen...), Seconds: cli.Now().Sub(r.Began).Seconds()}
 	for _, c := range result.Causes {
 		report.Causes = append(report.Causes, r.spellCause(c.Report()))
 	}
-	if r.checked.Unseen != "" {
-		report.Unseen = append(report.Unseen, r.checked.Unseen)
+	if r.Checked.Unseen != "" {
+		report.Unseen = append(report.Unseen, r.Checked.Unseen)
 	}
 	report.Uncompared = append([]string{}, result.Uncompared...)
-	report.OK = result.Verdict() == diagnosis.Healthy && len(r.checked.Critical()) == 0
+	report.OK = result.Verdict() == diagnosis.Healthy && len(r.Checked.Critical()) == 0
 	if report.OK && r.emptied != "" {
 		report.OK, report.mayBeEmptied = false, true
 		report.Uncompared = append(report.Uncompared, r.emptied)
@@ -167,16 +153,16 @@ func (r *repairRun) finish(result repair.Result, failed error) error {
 	if failed == nil {
 		r.showUnusedPoint(result)
 	}
-	if r.rebuild != nil && r.rebuild.isComplete {
-		report.Todo = r.rebuild.todo
-		if code := r.rebuild.conclude(report); code != exitcode.OK {
+	if r.Rebuild != nil && r.Rebuild.IsComplete {
+		report.Todo = r.Rebuild.Todo
+		if code := r.concludeRebuild(report); code != exitcode.OK {
 			failed = cli.CodeError{Code: code}
 		}
 	} else if failed == nil {
 		r.showLeft(report)
 		r.remindOfChart()
 		outcome, code := r.judge(result, report)
-		if r.say("%s %s.", message.ClusterName(r.Settings.Name), outcome); code != exitcode.OK {
+		if r.say("%s %s.", message.ClusterName(r.Cluster.Settings.Name), outcome); code != exitcode.OK {
 			failed = cli.CodeError{Code: code}
 		}
 		if report.OK {
@@ -185,34 +171,30 @@ func (r *repairRun) finish(result repair.Result, failed error) error {
 	} else { // the command has printed how to continue
 		r.remindOfChart()
 	}
-	if r.JSON() {
-		return r.PrintResult(report, failed)
+	if r.env.JSON() {
+		return r.env.PrintResult(report, failed)
 	}
 	return failed
 }
 
 // showUnusedPoint prints how to reach the state of --at, if etcd serves without a restore.
 func (r *repairRun) showUnusedPoint(result repair.Result) {
-	hasRebuilt := r.rebuild != nil && r.rebuild.note.HasNewMachines
-	hasRestored := hasRebuilt || slices.ContainsFunc(result.Applied, isRestore)
-	if r.at != "" && !hasRestored && result.Quorum == decide.QuorumYes {
+	hasRebuilt := r.Rebuild != nil && r.Rebuild.HasNewMachines()
+	hasRestored := hasRebuilt || result.HasRestored()
+	if r.RestoreFrom.At != "" && !hasRestored && result.Quorum == decide.QuorumYes {
 		r.say("--at is not used, because etcd needs no restore. To go back anyway: %s",
-			r.Spell(message.Run("restore", r.Settings.Name).With(message.At(r.at)).Command))
+			r.env.Spell(message.Run("restore", r.Cluster.Settings.Name).With(message.At(r.RestoreFrom.At)).Command))
 	}
-}
-
-func isRestore(c diagnosis.Cause) bool {
-	return c.Remedy != nil && c.Remedy.Action == diagnosis.Restore
 }
 
 // offerNewDiagnosis returns the way out of a refused remedy if etcd has begun to serve since the diagnosis, or nil. The
 // refusal itself offers to replace that cluster, which may have healed.
 func (r *repairRun) offerNewDiagnosis(ctx context.Context) *message.Offer {
-	if r.checked == nil || r.checked.Serving == decide.QuorumYes {
+	if r.Checked == nil || r.Checked.Serving == decide.QuorumYes {
 		return nil
 	}
 
-	client, err := r.Dial()
+	client, err := r.Cluster.Dial()
 	if err != nil {
 		return nil
 	}
@@ -224,8 +206,8 @@ func (r *repairRun) offerNewDiagnosis(ctx context.Context) *message.Offer {
 		return nil
 	}
 
-	return message.Of(message.Paste(r.Repeat(nil)).
-		Noting(r.Settings.Name + " has begun to serve meanwhile, so see whether it still needs a repair"))
+	return message.Of(message.Paste(r.env.Repeat(nil)).
+		Noting(r.Cluster.Settings.Name + " has begun to serve meanwhile, so see whether it still needs a repair"))
 }
 
 // finishEarly ends a rebuild without a last check: after its plan, at a task for a person, or at a failed step.
@@ -235,15 +217,15 @@ func (r *repairRun) finishEarly(failed error) error {
 	}
 
 	if failed == nil {
-		r.say("%s was not changed.", r.Settings.Name)
-	} else if !r.plan {
-		r.say("To continue the rebuild afterwards: %s", r.Repeat(nil))
+		r.say("%s was not changed.", r.Cluster.Settings.Name)
+	} else if !r.Plan {
+		r.say("To continue the rebuild afterwards: %s", r.env.Repeat(nil))
 	}
-	if !r.JSON() {
+	if !r.env.JSON() {
 		return failed
 	}
-	return r.PrintResult(repaired{Cluster: r.Settings.Name, Members: []repair.Seen{}, Steps: r.steps,
-		Causes: []diagnosis.CauseReport{r.rebuild.cause}, Problems: check.Problems{}, Unseen: []string{},
+	return r.env.PrintResult(repaired{Cluster: r.Cluster.Settings.Name, Members: []repair.Seen{}, Steps: r.Steps,
+		Causes: []diagnosis.CauseReport{r.Rebuild.Cause}, Problems: check.Problems{}, Unseen: []string{},
 		Uncompared: []string{}, Seconds: cli.Now().Sub(r.Began).Seconds()}, failed)
 }
 
@@ -251,11 +233,11 @@ func (r *repairRun) finishEarly(failed error) error {
 func (r *repairRun) spellCause(c diagnosis.CauseReport) diagnosis.CauseReport {
 	choices := c.Choices()
 	for i := range choices {
-		if r.Target.LacksHosts() {
+		if r.Cluster.LacksHosts() {
 			choices[i] = decide.WithoutHosts(choices[i])
 		}
-		choices[i].Command = r.WithCarried(choices[i].Command)
-		choices[i].Command.Line = r.Spell(choices[i].Command)
+		choices[i].Command = r.env.WithCarried(choices[i].Command)
+		choices[i].Command.Line = r.env.Spell(choices[i].Command)
 	}
 	if c.Otherwise = choices; c.Remedy != nil {
 		c.Remedy, c.Otherwise = &choices[0], choices[1:]
@@ -278,7 +260,7 @@ func (r *repairRun) showLeft(report repaired) {
 			c.What = "the machines of " + strings.Join(gone, " and ") + " are gone"
 		}
 		label := "  try"
-		if c.Kind == diagnosis.Gone && len(r.steps) > 0 { // the repair has gone on without them
+		if c.Kind == diagnosis.Gone && len(r.Steps) > 0 { // the repair has gone on without them
 			label = "For " + strings.Join(gone, " and ") + ", try"
 		} else {
 			r.showCause(c.What)
@@ -287,7 +269,7 @@ func (r *repairRun) showLeft(report repaired) {
 		switch isShared := i+1 < len(report.Causes) && reflect.DeepEqual(c.Choices(), report.Causes[i+1].Choices()); {
 		case isShared:
 		case r.hasShownOnlyPlan(c):
-			r.say("To do it: %s", r.Repeat(nil, "plan", "dry-run"))
+			r.say("To do it: %s", r.env.Repeat(nil, "plan", "dry-run"))
 		default:
 			fmt.Fprint(r.text(), message.Of(c.Choices()...).ListInRows(label))
 		}
@@ -295,14 +277,14 @@ func (r *repairRun) showLeft(report repaired) {
 	isUnknown := func(c diagnosis.CauseReport) bool { return c.Kind == diagnosis.Unknown }
 	if len(report.Causes) == 0 || slices.ContainsFunc(report.Causes, isUnknown) {
 		for _, p := range report.Problems {
-			repeatsCause := p.Name == check.ProblemQuorum && len(report.Causes) > 0 && r.checked.Serving != decide.QuorumYes
-			lacksSetUp := p.Name == check.ProblemRPO && r.discovered != nil
+			repeatsCause := p.Name == check.ProblemQuorum && len(report.Causes) > 0 && r.Checked.Serving != decide.QuorumYes
+			lacksSetUp := p.Name == check.ProblemRPO && r.Discovered != nil
 			if !repeatsCause && !lacksSetUp && !r.isReportedByRemedy(p) {
 				r.say("%s: %s", p.Severity, message.SafeLine(r.describeProblem(p)))
 			}
 		}
 	}
-	if critical := r.checked.Critical(); len(report.Causes) == 0 && len(critical) > 0 {
+	if critical := r.Checked.Critical(); len(report.Causes) == 0 && len(critical) > 0 {
 		r.showAdvice(critical[0], "  try")
 	}
 	for _, why := range report.Uncompared {
@@ -313,44 +295,44 @@ func (r *repairRun) showLeft(report repaired) {
 		r.say("If data is missing, and requorum or its Helm chart has taken backups, run:\n" +
 			"  requorum repair --store URL --identity-file requorum.key")
 	}
-	if r.discovered != nil {
-		r.say("To set up backups: %s", message.QuoteCommand("requorum", "init", r.Settings.Name))
+	if r.Discovered != nil {
+		r.say("To set up backups: %s", message.QuoteCommand("requorum", "init", r.Cluster.Settings.Name))
 	}
 }
 
 // hasShownOnlyPlan reports whether --plan has just described the only way out of a cause to a person.
 func (r *repairRun) hasShownOnlyPlan(c diagnosis.CauseReport) bool {
-	isPlanned := r.plan && slices.ContainsFunc(r.steps, func(s repairStep) bool { return s.Cause.What == c.What })
+	isPlanned := r.Plan && slices.ContainsFunc(r.Steps, func(s repair.StepReport) bool { return s.Cause.What == c.What })
 	isOnlyWay := c.Remedy != nil && c.Remedy.If == "" && len(c.Otherwise) == 0
-	return isPlanned && isOnlyWay && !r.IsDetailed()
+	return isPlanned && isOnlyWay && !r.env.IsDetailed()
 }
 
 // isReportedByRemedy reports whether a problem is a store that has failed since before the command of a remedy. That
 // command has met the failure, and has reported it.
 func (r *repairRun) isReportedByRemedy(p message.Finding) bool {
-	hasRunCommand := slices.ContainsFunc(r.steps, func(s repairStep) bool { return s.Command != "" })
+	hasRunCommand := slices.ContainsFunc(r.Steps, func(s repair.StepReport) bool { return s.Command != "" })
 	isSame := func(before message.Finding) bool { return repository.Repeats(p.Err, before.Err) }
 	return hasRunCommand && slices.ContainsFunc(r.initial.Problems, isSame)
 }
 
 // describeProblem returns the text of a problem. It does not repeat what a partly done remedy has printed.
 func (r *repairRun) describeProblem(p message.Finding) string {
-	isPartly := slices.ContainsFunc(r.steps, func(s repairStep) bool { return s.Code == exitcode.Partly })
+	isPartly := slices.ContainsFunc(r.Steps, func(s repair.StepReport) bool { return s.Code == exitcode.Partly })
 	if p.Name != check.ProblemUnproven || !isPartly {
-		return r.Shorten(progress.NoteOf(p))
+		return r.env.Shorten(progress.NoteOf(p))
 	}
 
 	mayBeOfEarlierRun := slices.ContainsFunc(r.initial.Problems, func(e message.Finding) bool { return e.Name == p.Name })
 	if mayBeOfEarlierRun {
-		return r.Shorten(progress.NoteOf(p))
+		return r.env.Shorten(progress.NoteOf(p))
 	}
-	return "the restore did not prove everything; see " + r.Mention("status", r.Settings.Name)
+	return "the restore did not prove everything; see " + r.env.Mention("status", r.Cluster.Settings.Name)
 }
 
 // showLastStep names the members that a reboot would stop. Enabling a unit is left to its owner, who may start it in
 // another way.
 func (r *repairRun) showLastStep() {
-	for _, m := range r.checked.Facts.Members {
+	for _, m := range r.Checked.Facts.Members {
 		if m.Machine != nil && m.Machine.Enable != "" {
 			r.say("So that etcd starts after a reboot, run on %s: %s", m.Name, m.Machine.Enable)
 		}
@@ -359,7 +341,7 @@ func (r *repairRun) showLastStep() {
 
 func (r *repairRun) showAdvice(p message.Finding, label string) {
 	if p.Offer != nil {
-		fmt.Fprint(r.text(), p.Offer.Map(r.Complete).ListInRows(label))
+		fmt.Fprint(r.text(), p.Offer.Map(r.env.Complete).ListInRows(label))
 	} else if p.Advice != "" {
 		r.say("%s: %s", label, message.SafeLine(p.Advice))
 	}
@@ -367,15 +349,15 @@ func (r *repairRun) showAdvice(p message.Finding, label string) {
 
 // offerNewStores prints how to end the doubt about the directories that were empty at a restore.
 func (r *repairRun) offerNewStores() {
-	if r.discovered != nil { // its store has only the backups of earlier repairs
+	if r.Discovered != nil { // its store has only the backups of earlier repairs
 		return
 	}
 
 	var choices []message.Choice
-	facts := r.checked.Facts
+	facts := r.Checked.Facts
 	for _, e := range slices.CompactFunc(slices.Clone(facts.EmptyStores), history.EmptyStore.HasIDOf) {
 		choice := facts.OfferNewStore(e)
-		choice.Command.Line = r.Spell(choice.Command)
+		choice.Command.Line = r.env.Spell(choice.Command)
 		choices = append(choices, choice)
 	}
 	fmt.Fprint(r.text(), message.Of(choices...).ListInRows("  try"))
@@ -383,12 +365,12 @@ func (r *repairRun) offerNewStores() {
 
 // isUncompared reports whether etcd only looks healthy, as it also does after an empty start.
 func (r *repairRun) isUncompared(report repaired) bool {
-	return r.discovered != nil && report.OK && len(r.steps) == 0
+	return r.Discovered != nil && report.OK && len(r.Steps) == 0
 }
 
 // hasHelped reports whether a step is more than a start after which every started member has ended.
-func (r *repairRun) hasHelped(s repairStep) bool {
-	facts := r.checked.Facts
+func (r *repairRun) hasHelped(s repair.StepReport) bool {
+	facts := r.Checked.Facts
 	isUp := func(m diagnosis.Member) bool { return slices.Contains(s.Cause.Members, m.Name) && !facts.HasDied(m) }
 	return s.Cause.Kind != diagnosis.Stopped || slices.ContainsFunc(facts.Members, isUp)
 }
@@ -419,37 +401,38 @@ func findLeaderless(d diagnosis.Diagnosis) (names []string) {
 
 // adviseUncompared returns what ends the doubt about a cluster that was not compared with its backups.
 func (r *repairRun) adviseUncompared() string {
-	stores := r.checked.Facts.Stores
-	isRebuilt := slices.ContainsFunc(r.checked.Problems, func(p message.Finding) bool {
+	stores := r.Checked.Facts.Stores
+	isRebuilt := slices.ContainsFunc(r.Checked.Problems, func(p message.Finding) bool {
 		return p.Name == check.ProblemRebuilt
 	})
 	if !isRebuilt || len(stores.Unseen) > 0 || stores.Latest == nil {
 		return "repeat this command when its backups can be read"
 	}
 
-	diff, backup := message.Run("diff", r.Settings.Name, stores.Latest.ID), message.Run("backup", r.Settings.Name)
-	return fmt.Sprintf("if %s shows no loss, %s ends this doubt", r.Spell(diff.Command), r.Spell(backup.Command))
+	name := r.Cluster.Settings.Name
+	diff, backup := message.Run("diff", name, stores.Latest.ID), message.Run("backup", name)
+	return fmt.Sprintf("if %s shows no loss, %s ends this doubt", r.env.Spell(diff.Command), r.env.Spell(backup.Command))
 }
 
 // judge returns the end of the last line, and the exit code.
 func (r *repairRun) judge(result repair.Result, report repaired) (outcome string, code int) {
-	isPartly := slices.ContainsFunc(r.steps, func(s repairStep) bool {
+	isPartly := slices.ContainsFunc(r.Steps, func(s repair.StepReport) bool {
 		return s.Code == exitcode.Partly && s.Cause.Kind != diagnosis.NoSpace // defrag leaves a lost member out
 	})
-	missing := strings.Join(findMissing(result.Diagnosis, r.checked.Facts), " and ")
+	missing := strings.Join(findMissing(result.Diagnosis, r.Checked.Facts), " and ")
 	leaderless := message.SafeLine(strings.Join(findLeaderless(result.Diagnosis), " and "))
 	switch {
 	case report.mayBeEmptied:
 		return "serves, but it may have lost its data", exitcode.Partly
 	case r.isUncompared(report):
 		return "serves, but without its backups it is unknown whether it has all its data", exitcode.OK
-	case report.OK && len(r.steps) == 0:
+	case report.OK && len(r.Steps) == 0:
 		return "needs no repair: it is healthy", exitcode.OK
 	case report.OK && !isPartly:
-		return fmt.Sprintf("is repaired, in %.0f s", max(1, report.Seconds-cli.AnswerTime(r.App).Seconds())), exitcode.OK
-	case result.Verdict() == diagnosis.NotCompared && len(r.checked.Critical()) == 0:
+		return fmt.Sprintf("is repaired, in %.0f s", max(1, report.Seconds-cli.AnswerTime(r.env.App).Seconds())), exitcode.OK
+	case result.Verdict() == diagnosis.NotCompared && len(r.Checked.Critical()) == 0:
 		return "serves, but it is unknown whether it has all its data: " + r.adviseUncompared(), exitcode.Partly
-	case r.plan && len(result.Applied) > 0:
+	case r.Plan && len(result.Applied) > 0:
 		return "was not changed", exitcode.OK
 	case result.Unanswered && missing != "":
 		return "serves without " + missing + ": only you know which of these commands is right", exitcode.Refused
@@ -457,13 +440,13 @@ func (r *repairRun) judge(result repair.Result, report repaired) (outcome string
 		return "is not repaired: only you know which of these commands is right", exitcode.Refused
 	case leaderless != "":
 		return "serves, but there is no leader in " + leaderless, exitcode.Agents
-	case slices.ContainsFunc(r.steps, r.hasHelped) && missing != "":
+	case slices.ContainsFunc(r.Steps, r.hasHelped) && missing != "":
 		return "serves without " + missing + ", so it is only partly repaired", exitcode.Partly
-	case slices.ContainsFunc(r.steps, r.hasHelped) && result.Quorum == decide.QuorumYes:
+	case slices.ContainsFunc(r.Steps, r.hasHelped) && result.Quorum == decide.QuorumYes:
 		return "serves, but is only partly repaired", exitcode.Partly
 	case missing != "":
 		return "serves without " + missing + ", which only you can bring back", exitcode.Error
-	case len(r.steps) > 0:
+	case len(r.Steps) > 0:
 		return "is not repaired", exitcode.Error
 	}
 	return "is not repaired, and nothing was changed", exitcode.Error

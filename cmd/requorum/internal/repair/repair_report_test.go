@@ -23,7 +23,7 @@ func TestLastLineWithOneMachineOff(t *testing.T) {
 		facts := diagnosis.Facts{NoSpace: isFull, Hosts: diagnosis.Hosts{Access: diagnosis.HostsAsked},
 			Members: []diagnosis.Member{
 				{Name: "m1", Answer: diagnosis.Serves}, {Name: "m2", Answer: diagnosis.Serves}, {Name: "m3"}}}
-		r := repairRun{checked: &check.Result{Facts: facts}}
+		r := repairRun{Run: &repair.Run{Checked: &check.Result{Facts: facts}}}
 		got, code := r.judge(repair.Result{Diagnosis: diagnosis.Find(facts)}, repaired{})
 		if got != want || code != exitcode.Error {
 			t.Errorf("got %q with exit code %d, want %q", got, code, want)
@@ -34,8 +34,8 @@ func TestLastLineWithOneMachineOff(t *testing.T) {
 func TestLastLineNamesMissingMembersAfterARemedy(t *testing.T) {
 	facts := diagnosis.Facts{Hosts: diagnosis.Hosts{Access: diagnosis.HostsAsked}, Members: []diagnosis.Member{
 		{Name: "m1", Answer: diagnosis.Serves}, {Name: "m2", Answer: diagnosis.Serves}, {Name: "m3"}}}
-	r := repairRun{checked: &check.Result{Facts: facts},
-		steps: []repairStep{{Cause: diagnosis.CauseReport{Kind: diagnosis.QuorumLost}}}}
+	r := repairRun{Run: &repair.Run{Checked: &check.Result{Facts: facts},
+		Steps: []repair.StepReport{{Cause: diagnosis.CauseReport{Kind: diagnosis.QuorumLost}}}}}
 	got, code := r.judge(repair.Result{Diagnosis: diagnosis.Find(facts)}, repaired{})
 	if got != "serves without m3, so it is only partly repaired" || code != exitcode.Partly {
 		t.Errorf("got %q with exit code %d", got, code)
@@ -51,8 +51,8 @@ func TestTimeOfARepairLacksTheWaitForAnAnswer(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		r := repairRun{Target: &wiring.Target{Env: &wiring.Env{App: app}}, checked: &check.Result{},
-			steps: []repairStep{{}}}
+		r := repairRun{env: &wiring.Env{App: app},
+			Run: &repair.Run{Checked: &check.Result{}, Steps: []repair.StepReport{{}}}}
 		if got, _ := r.judge(repair.Result{}, repaired{OK: true, Seconds: 65}); got != "is repaired, in 5 s" {
 			t.Errorf("got %q", got)
 		}

@@ -12,14 +12,11 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/check"
-	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/internal/progress"
-	"github.com/requorum/requorum/repair"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/setup"
@@ -31,10 +28,10 @@ import (
 // agentPatience is how long the last check watches the clients, as status does.
 const agentPatience = 30 * time.Second
 
-// finish completes the rebuild if the cluster that serves continues the recovered history. An attempt to restore proves
+// Finish completes the rebuild if the cluster that serves continues the recovered history. An attempt to restore proves
 // nothing, because a client can write to the empty etcd after its failure.
-func (b *rebuildRun) finish(ctx context.Context, result repair.Result) error {
-	r, members := b.run, b.run.checked.Facts.Members
+func (b *Rebuild) Finish(ctx context.Context, result Result) error {
+	r, members := b.run, b.run.Checked.Facts.Members
 	if err := b.noteRestoredCluster(result); err != nil {
 		return err
 	}
@@ -46,43 +43,44 @@ func (b *rebuildRun) finish(ctx context.Context, result repair.Result) error {
 	}
 
 	var lines []catalog.Line
-	repo, unread := r.Repository(ctx)
+	repo, unread := r.Cluster.Repository(ctx)
 	if unread == nil {
 		h := history.Load(ctx, repo)
 		lines, unread = h.Lines, h.LinesErr
 	}
 
-	isRestored := repair.ServesRestoredData(members, lines, b.note.RestoredCluster)
+	isRestored := ServesRestoredData(members, lines, b.note.RestoredCluster)
 	isNewlyRestored := isRestored && b.note.HasNewMachines
 	switch {
 	case len(result.Uncompared) > 0 && !isNewlyRestored: // the ordinary repair reports that
 		return nil
-	case !isRestored && !repair.ServesStoredHistory(members, lines):
+	case !isRestored && !ServesStoredHistory(members, lines):
 		return cmp.Or(unread, b.refuseOtherCluster())
-	case r.plan:
+	case r.Plan:
 		return nil
 	}
 	return b.complete(ctx)
 }
 
 // noteRestoredCluster saves the id of the cluster that serves, if this call has restored it.
-func (b *rebuildRun) noteRestoredCluster(result repair.Result) error {
-	if !b.hasRestored && !slices.ContainsFunc(result.Applied, isRestore) {
+func (b *Rebuild) noteRestoredCluster(result Result) error {
+	if !b.HasRestored && !result.HasRestored() {
 		return nil
 	}
 
-	b.note.RestoredCluster = repair.ServingCluster(b.run.checked.Facts.Members)
+	b.note.RestoredCluster = ServingCluster(b.run.Checked.Facts.Members)
 	return b.config.saveNote()
 }
 
 // refuseOtherCluster returns the error for a cluster that has no history in the stores. So it is when a client has
 // written to the empty etcd of a successor, whose other address hides the loss from the ordinary repair.
-func (b *rebuildRun) refuseOtherCluster() error {
+func (b *Rebuild) refuseOtherCluster() error {
 	r := b.run
-	name := r.Settings.Name
+	name := r.Cluster.Settings.Name
 	restoreBackup := message.Run("restore", name).With(message.From("store"),
 		message.Flag{Name: "--replace-healthy", Value: name}, message.Switch("--other-cluster"))
-	keepPresent := "take a backup, confirm its line with " + r.Mention("lines accept", name) + ", and repeat this command"
+	accept := message.Call(r.Session.CommandLine.Complete).Mention("lines accept", name)
+	keepPresent := "take a backup, confirm its line with " + accept + ", and repeat this command"
 	return agents.Refusal{
 		What: "the etcd that serves has keys, and is another cluster than the one in the backups of " + name,
 		Risk: "its clients work without the old data",
@@ -91,7 +89,7 @@ func (b *rebuildRun) refuseOtherCluster() error {
 }
 
 // complete takes the steps after the restore. Each can be repeated.
-func (b *rebuildRun) complete(ctx context.Context) (err error) {
+func (b *Rebuild) complete(ctx context.Context) (err error) {
 	r, wait := b.run, time.Duration(0)
 	if b.note.HasNewMachines {
 		if err := b.onMembers(ctx, hostapi.ActEnable, ""); err != nil {
@@ -106,24 +104,24 @@ func (b *rebuildRun) complete(ctx context.Context) (err error) {
 	if err := b.protect(ctx); err != nil {
 		return err
 	}
-	b.lossRun = b.findLossRun(ctx)
+	b.LossRun = b.findLossRun(ctx)
 	b.listKeys(ctx)
 
 	if err := b.reload(); err != nil { // with the secrets that init has saved
 		return err
 	}
-	if wait > 0 && len(r.Settings.Agents) > 0 {
-		r.Reporter.Say("Watching the clients renew their leases ...")
+	if wait > 0 && len(r.Cluster.Settings.Agents) > 0 {
+		r.Cluster.Reporter().Say("Watching the clients renew their leases ...")
 	}
-	if r.checked, err = check.Run(ctx, check.TargetOf(r.Cluster), wait); err != nil {
+	if r.Checked, err = check.Run(ctx, check.TargetOf(r.Cluster), wait); err != nil {
 		return err
 	}
-	b.isComplete = true
+	b.IsComplete = true
 	return setup.RemoveRebuildNote(b.config.file)
 }
 
 // awaitInstaller returns the task for a person until each machine of an external control plane has its API server.
-func (b *rebuildRun) awaitInstaller(ctx context.Context) error {
+func (b *Rebuild) awaitInstaller(ctx context.Context) error {
 	r := b.run
 	machines, uninstalled, err := b.findUninstalled(ctx)
 	if err != nil || len(uninstalled) == 0 {
@@ -136,8 +134,8 @@ func (b *rebuildRun) awaitInstaller(ctx context.Context) error {
 	}
 	task := "run your installer for the control plane on the machine of " + names[0] + " only"
 	if len(uninstalled) < len(machines) {
-		r.Reporter.Say("Waiting until Kubernetes lets %s join again ...", strings.Join(names, ", "))
-		if err := repair.AwaitNotReady(ctx, uninstalled, b.readNodes); err != nil {
+		r.Cluster.Reporter().Say("Waiting until Kubernetes lets %s join again ...", strings.Join(names, ", "))
+		if err := AwaitNotReady(ctx, uninstalled, b.readNodes); err != nil {
 			return err
 		}
 		task = "run your whole installer"
@@ -148,13 +146,13 @@ func (b *rebuildRun) awaitInstaller(ctx context.Context) error {
 }
 
 // findUninstalled returns the machines of an external control plane, and those of them that have no API server.
-func (b *rebuildRun) findUninstalled(ctx context.Context) (all, uninstalled []hostapi.Placed, err error) {
+func (b *Rebuild) findUninstalled(ctx context.Context) (all, uninstalled []hostapi.Placed, err error) {
 	r := b.run
-	if all, err = r.Place(r.Settings.ControlPlaneMachines()); err != nil {
+	if all, err = r.Cluster.Place(r.Cluster.Settings.ControlPlaneMachines()); err != nil {
 		return nil, nil, err
 	}
-	all = slices.DeleteFunc(all, func(m hostapi.Placed) bool { return slices.Contains(r.gone, m.Name) })
-	uninstalled, err = repair.FindUninstalled(ctx, all)
+	all = slices.DeleteFunc(all, func(m hostapi.Placed) bool { return slices.Contains(r.Gone, m.Name) })
+	uninstalled, err = FindUninstalled(ctx, all)
 	return all, uninstalled, err
 }
 
@@ -165,24 +163,24 @@ func haveOrHas(names []string) string {
 	return strings.Join(names, ", ") + " have"
 }
 
-func (b *rebuildRun) readNodes(ctx context.Context) ([]*mvccpb.KeyValue, error) {
+func (b *Rebuild) readNodes(ctx context.Context) ([]*mvccpb.KeyValue, error) {
 	return b.readObjects(ctx, "minions")
 }
 
 // readObjects returns the objects of Kubernetes in one directory of etcd.
-func (b *rebuildRun) readObjects(ctx context.Context, dir string) ([]*mvccpb.KeyValue, error) {
-	client, err := b.run.Dial()
+func (b *Rebuild) readObjects(ctx context.Context, dir string) ([]*mvccpb.KeyValue, error) {
+	client, err := b.run.Cluster.Dial()
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	return client.Get(ctx, b.run.Settings.KubernetesPrefixes()[0]+dir+"/")
+	return client.Get(ctx, b.run.Cluster.Settings.KubernetesPrefixes()[0]+dir+"/")
 }
 
 // findLossRun returns the restore of this call if its clients may lack data, and otherwise "".
-func (b *rebuildRun) findLossRun(ctx context.Context) string {
-	repo, err := b.run.Repository(ctx)
-	if !b.hasRestored || err != nil {
+func (b *Rebuild) findLossRun(ctx context.Context) string {
+	repo, err := b.run.Cluster.Repository(ctx)
+	if !b.HasRestored || err != nil {
 		return ""
 	}
 
@@ -196,30 +194,21 @@ func (b *rebuildRun) findLossRun(ctx context.Context) string {
 }
 
 // listKeys adds who must learn of this machine's signing key.
-func (b *rebuildRun) listKeys(ctx context.Context) {
-	cl := b.run.Settings
+func (b *Rebuild) listKeys(ctx context.Context) {
+	cl := b.run.Cluster.Settings
 	if b.note.NewSigner == "" {
 		return
 	}
 
-	b.todo = append(b.todo, setup.DescribeNewSigner(string(cl.IdentityFile), b.note.NewSigner))
+	b.Todo = append(b.Todo, setup.DescribeNewSigner(string(cl.IdentityFile), b.note.NewSigner))
 	if b.note.ChartSigns {
-		b.todo = append(b.todo, "Let the Helm chart trust this machine. "+
+		b.Todo = append(b.Todo, "Let the Helm chart trust this machine. "+
 			setup.DescribeChartUpgrade(b.findChart(ctx), cl.Signers))
 	}
 }
 
-// remindOfChart leads back to an unfinished rebuild, because a restore by hand prints no command for the chart.
-func (r *repairRun) remindOfChart() {
-	awaitsTrust := r.rebuild != nil && r.rebuild.note.ChartSigns && r.rebuild.note.NewSigner != ""
-	if awaitsTrust && !r.plan {
-		r.say("When etcd has its data, this prints how the Helm chart trusts this machine:\n  %s",
-			r.Spell(message.Run("repair", r.Settings.Name).Command))
-	}
-}
-
 // findChart returns the release of the Helm chart, as far as the configuration or the restored objects name it.
-func (b *rebuildRun) findChart(ctx context.Context) kube.Release {
+func (b *Rebuild) findChart(ctx context.Context) kube.Release {
 	if b.note.ChartNamespace != "" { // this etcd runs in Kubernetes, and has none of its objects
 		return kube.Release{Namespace: b.note.ChartNamespace}
 	}
@@ -228,55 +217,4 @@ func (b *rebuildRun) findChart(ctx context.Context) kube.Release {
 	deployments, _ := b.readObjects(ctx, "deployments")
 	cronJobs, _ := b.readObjects(ctx, "cronjobs")
 	return setup.FindChart(slices.Concat(deployments, cronJobs))
-}
-
-// conclude prints the result and what is left for the operator, and returns the exit code.
-func (b *rebuildRun) conclude(report repaired) int {
-	r := b.run
-	code := b.showResult(report)
-	if len(b.todo)+len(report.Problems) > 0 {
-		r.say("Left for you:")
-	}
-	for _, item := range b.todo {
-		r.say("  - %s", item)
-	}
-
-	for _, p := range report.Problems {
-		isShown := p.Name == check.ProblemUnproven && p.Subject == b.lossRun // by the restore
-		if !isShown {
-			r.say("  - %s: %s", p.Severity, message.SafeLine(r.Shorten(progress.NoteOf(p))))
-			r.showAdvice(p, "    try")
-		}
-	}
-	if b.lossRun != "" {
-		r.say("  - When the data's owner knows that rows may be lost, end the warning:\n    %s",
-			r.Spell(message.Run("runs acknowledge", r.Settings.Name, b.lossRun).Command))
-	}
-	return code
-}
-
-func (b *rebuildRun) showResult(report repaired) (code int) {
-	r := b.run
-	isCritical := func(p message.Finding) bool { return p.Severity == message.Critical }
-	isPartly := func(s repairStep) bool { return s.Code == exitcode.Partly }
-	isMissing := func(v agents.Verdict) bool { return !v.OK }
-	areAllChecked := len(r.checked.Agents) > 0 && len(r.Settings.Probes()) == 0 // only a restore runs the probes
-	areClientsBack := areAllChecked && !slices.ContainsFunc(r.checked.Agents, isMissing)
-	lacksLeader := func(c diagnosis.CauseReport) bool { return c.Kind == diagnosis.ScopeWithoutLeader }
-	switch {
-	case b.restoreCode == exitcode.Agents && areClientsBack:
-		r.say("%s is rebuilt, and its clients are back, but they may lack data.", r.Settings.Name)
-		return exitcode.Agents
-	case b.restoreCode == exitcode.Agents, slices.ContainsFunc(report.Causes, lacksLeader) && !areClientsBack:
-		r.say("%s is rebuilt, but a client lacks data or is not back.", r.Settings.Name)
-		return exitcode.Agents
-	case slices.ContainsFunc(report.Problems, isCritical), slices.ContainsFunc(r.steps, isPartly):
-		r.say("%s serves, but is only partly repaired.", r.Settings.Name)
-		return exitcode.Partly
-	case b.note.HasNewMachines:
-		r.say("%s is rebuilt, in %.0f s.", r.Settings.Name, report.Seconds)
-	default:
-		r.say("%s is healthy, and this machine has its configuration.", r.Settings.Name)
-	}
-	return exitcode.OK
 }

@@ -7,22 +7,22 @@ import (
 	"github.com/requorum/requorum/internal/kube"
 )
 
-// findEmptied returns why the etcd of Kubernetes may have started empty, or "". With a configuration, the backups show
+// FindEmptied returns why the etcd of Kubernetes may have started empty, or "". With a configuration, the backups show
 // that instead.
-func (r *repairRun) findEmptied(ctx context.Context) string {
-	if r.discovered == nil || r.checked.Serving != decide.QuorumYes {
+func (r *Run) FindEmptied(ctx context.Context) string {
+	if r.Discovered == nil || r.Checked.Serving != decide.QuorumYes {
 		return ""
 	}
 
 	const unread = "the keys could not be read: "
-	client, err := r.Dial()
+	client, err := r.Cluster.Dial()
 	if err != nil {
 		return unread + err.Error()
 	}
 	defer client.Close()
 
 	exists := func(prefix string) (bool, error) { return client.HasPrefix(ctx, prefix) }
-	for _, prefix := range r.Settings.KubernetesPrefixes() {
+	for _, prefix := range r.Cluster.Settings.KubernetesPrefixes() {
 		isEmptied, err := kube.LooksEmptied(prefix, exists)
 		if err != nil {
 			return unread + err.Error()

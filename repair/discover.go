@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/cluster"
-	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/decide"
@@ -24,18 +23,18 @@ import (
 // discoverUnlessConfigured makes the cluster of this machine that of the call, if there is no configuration. It writes
 // one beside the spool, so that the remedies can be continued and undone like any other run. With a configuration, with
 // --store, or if a person has edited that of an earlier repair, it returns nil.
-func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlags) (*setup.FoundCluster, error) {
-	if f.source.Given() {
-		return nil, refuseDataDirBesideStore(env, f)
+func (r *Run) discoverUnlessConfigured(ctx context.Context) (*setup.FoundCluster, error) {
+	if len(r.Source.Stores)+len(r.Source.Endpoints) > 0 {
+		return nil, r.refuseDataDirBesideStore()
 	}
-	if file, err := config.Find(env.ConfigFile); err == nil {
-		if f.dataDir != "" {
+	if file, err := config.Find(r.Session.CommandLine.ConfigFile()); err == nil {
+		if r.DataDir != "" {
 			return nil, message.Usage("--data-dir is for a machine without a configuration, and %s exists", file)
 		}
 		return nil, nil
 	}
-	flags := config.Flags{Cluster: cmp.Or(env.Named, config.FoundCluster), Stores: []string{"file:///"}}
-	if d := kube.FindDistribution(f.dataDir); d != nil && !d.UsesSQLite {
+	flags := config.Flags{Cluster: cmp.Or(r.Name, config.FoundCluster), Stores: []string{"file:///"}}
+	if d := kube.FindDistribution(r.DataDir); d != nil && !d.UsesSQLite {
 		return nil, refuseDistribution(d.Distribution, flags.Cluster)
 	}
 	defaults, err := config.FromFlags(flags)
@@ -43,63 +42,66 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 		return nil, err
 	}
 	spool := string(defaults.SpoolDir)
-	if f.dataDir == "" { // the file can have what no search finds
-		isUsed, err := useEditedFile(env, config.Flags{Cluster: flags.Cluster, SpoolDir: spool}, nil)
+	if r.DataDir == "" { // the file can have what no search finds
+		isUsed, err := r.useEditedFile(config.Flags{Cluster: flags.Cluster, SpoolDir: spool}, nil)
 		if isUsed || err != nil {
 			return nil, err
 		}
 	}
-	search := setup.Search{DataDir: f.dataDir, AssumesLayout: true, InOutage: true, RepairDir: setup.RepairDir(spool)}
-	if file, isFile := strings.CutPrefix(f.from, "file:"); isFile {
+	search := setup.Search{DataDir: r.DataDir, AssumesLayout: true, InOutage: true, RepairDir: setup.RepairDir(spool)}
+	if file, isFile := strings.CutPrefix(r.RestoreFrom.From, "file:"); isFile {
 		db, err := openDatabase(ctx, file, spool)
 		if err != nil {
-			return nil, fmt.Errorf("--from %s: %w", f.from, err)
+			return nil, fmt.Errorf("--from %s: %w", r.RestoreFrom.From, err)
 		}
 		defer db.Close()
 		search.Snapshot = fmt.Sprint("/dev/fd/", db.Fd())
 	}
 	// etcdctl's endpoints and TLS files may be those of another cluster, and the search finds those of this machine.
-	if flags.Username, flags.Password, err = wiring.ReadEtcdctlUser(env.App); err != nil {
+	if flags.Username, flags.Password, err = r.ReadLogin(); err != nil {
 		return nil, err
 	}
 	if flags.Username != "" && flags.Password == "" {
 		return nil, message.Usage("ETCDCTL_USER has no password: write NAME:PASSWORD, or set ETCDCTL_PASSWORD")
 	}
-	env.Reporter.Say("Searching for etcd on this machine ...")
-	found, err := setup.Inspect(ctx, env.Session, flags, search)
+	r.Session.Operator.Progress().Say("Searching for etcd on this machine ...")
+	found, err := setup.Inspect(ctx, r.Session, flags, search)
 	if err != nil {
-		return nil, explainFailedSearch(err, f)
+		return nil, r.explainFailedSearch(err)
 	}
 	if d := found.Distribution(); d != "" {
 		return nil, refuseDistribution(d, flags.Cluster)
 	}
-	env.PrintNote("%s", found)
+	r.Session.Operator.Note("%s", found)
 	if name := found.EarlierName(); name != "" {
-		env.PrintNote("an earlier repair has called this cluster %s; its backups are used", name)
-		flags.Cluster, env.Named = name, name
+		r.Session.Operator.Note("an earlier repair has called this cluster %s; its backups are used", name)
+		flags.Cluster, r.Name = name, name
+		r.Opener.Adopt(r.Session.CommandLine.ConfigFile(), name)
 	}
 	flags.SpoolDir = spool
-	if isUsed, err := useEditedFile(env, flags, found); isUsed || err != nil {
+	if isUsed, err := r.useEditedFile(flags, found); isUsed || err != nil {
 		return nil, err
 	}
-	if env.ConfigFile, err = found.WriteForRepair(flags, cluster.Hostname()); err != nil {
-		return nil, offerDataDir(err, f)
+	file, err := found.WriteForRepair(flags, cluster.Hostname())
+	r.Opener.Adopt(file, r.Name)
+	if err != nil {
+		return nil, r.offerDataDir(err)
 	}
-	env.PrintNote("wrote this to %s; backups of the repair stay beside it, unencrypted", env.ConfigFile)
+	r.Session.Operator.Note("wrote this to %s; backups of the repair stay beside it, unencrypted", file)
 	return found, nil
 }
 
 // refuseDataDirBesideStore returns an error if the flags are those of restore --data-dir.
-func refuseDataDirBesideStore(env *wiring.Env, f repairFlags) error {
-	if f.dataDir == "" {
+func (r *Run) refuseDataDirBesideStore() error {
+	if r.DataDir == "" {
 		return nil
 	}
-	t, err := env.TargetOr(&f.source, env.Named)
+	c, err := r.Opener.OpenRequested()
 	if err != nil {
 		return err
 	}
 
-	restore := message.Run("restore", t.Settings.Name).With(message.Flag{Name: "--data-dir", Value: f.dataDir})
+	restore := message.Run("restore", c.Settings.Name).With(message.Flag{Name: "--data-dir", Value: r.DataDir})
 	return &message.Error{
 		Err:   message.Usage("with --store or REQUORUM_STORE, repair reads no data dir"),
 		Offer: message.Of(restore.Noting("writes the data dir from the backups")),
@@ -107,14 +109,14 @@ func refuseDataDirBesideStore(env *wiring.Env, f repairFlags) error {
 }
 
 // explainFailedSearch returns the error of a search for etcd with the ways out, which need no configuration.
-func explainFailedSearch(err error, f repairFlags) error {
+func (r Request) explainFailedSearch(err error) error {
 	if errors.Is(err, etcd.ErrAuth) {
 		return fmt.Errorf("there is no configuration, so give the login of etcd's root user as "+
 			"ETCDCTL_USER=root:PASSWORD: %w", etcd.ErrAuth)
 	}
 
 	if !errors.Is(err, setup.ErrNoServer) {
-		return offerDataDir(fmt.Errorf("there is no configuration, and the search for etcd has failed: %w", err), f)
+		return r.offerDataDir(fmt.Errorf("there is no configuration, and the search for etcd has failed: %w", err))
 	}
 
 	stopped := message.Repeat(message.Flag{Name: "--data-dir", Value: "DIR"}).
@@ -122,18 +124,18 @@ func explainFailedSearch(err error, f repairFlags) error {
 	elsewhere := message.After("log in on the machine of a member, as root").
 		OnlyIf("etcd is on another machine, or belongs to another user")
 	return &message.Error{Err: message.Usage("no etcd was found on this machine, and there is no configuration"),
-		Offer: message.Of(stopped, chooseRestore(f), elsewhere)}
+		Offer: message.Of(stopped, r.chooseRestore(), elsewhere)}
 }
 
 // offerDataDir adds the restore that needs no host to an error that keeps a repair from the hosts.
-func offerDataDir(err error, f repairFlags) error {
-	return &message.Error{Err: err, Offer: message.Of(chooseRestore(f))}
+func (r Request) offerDataDir(err error) error {
+	return &message.Error{Err: err, Offer: message.Of(r.chooseRestore())}
 }
 
 // chooseRestore returns the restore that needs no host, from the source of the call.
-func chooseRestore(f repairFlags) message.Choice {
-	if strings.HasPrefix(f.from, "file:") {
-		return decide.OfferDataDir(message.RunGlobal("restore").With(message.From(f.from)))
+func (r Request) chooseRestore() message.Choice {
+	if strings.HasPrefix(r.RestoreFrom.From, "file:") {
+		return decide.OfferDataDir(message.RunGlobal("restore").With(message.From(r.RestoreFrom.From)))
 	}
 	return decide.OfferStore()
 }
@@ -145,11 +147,11 @@ func refuseDistribution(d kube.Distribution, cluster string) error {
 }
 
 // useEditedFile makes the configuration of an earlier repair that of the call, if a person has edited it.
-func useEditedFile(env *wiring.Env, flags config.Flags, found *setup.FoundCluster) (isUsed bool, _ error) {
+func (r *Run) useEditedFile(flags config.Flags, found *setup.FoundCluster) (isUsed bool, _ error) {
 	file, err := setup.FindEditedRepair(flags, found)
 	if file != "" {
-		env.ConfigFile = file
-		env.PrintNote("%s was edited, and is used; remove it to search for etcd again", file)
+		r.Opener.Adopt(file, r.Name)
+		r.Session.Operator.Note("%s was edited, and is used; remove it to search for etcd again", file)
 	}
 	return file != "", err
 }
