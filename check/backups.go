@@ -125,7 +125,7 @@ func (t Target) compareWithStores(ctx context.Context, c *Result) runningFacts {
 		running.mismatches = t.CompareRunning(ctx, c.History)
 	}
 	if running.serves {
-		running.history = t.history(ctx, c.History, c.Survey.Statuses)
+		running.history = t.Relate(ctx, c.History, c.Survey.Statuses)
 	}
 	return running
 }

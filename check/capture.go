@@ -97,7 +97,7 @@ func (t Target) StoredUntil(ctx context.Context) catalog.Moment {
 		return catalog.Moment{}
 	}
 	h := history.Load(ctx, repo)
-	return t.cover(ctx, h, t.askHead(ctx, t.history(ctx, h, nil), nil)).Moment
+	return t.cover(ctx, h, t.askHead(ctx, t.Relate(ctx, h, nil), nil)).Moment
 }
 
 // checkCapture adds the problems of the captured changes, and returns what [Stored] needs of them.

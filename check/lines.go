@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
-	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -19,19 +17,6 @@ var ErrNoLine = errors.New("no such line")
 
 // ErrPartly means that only some stores have a confirmation.
 var ErrPartly = errors.New("partly done")
-
-// history compares the running cluster with its backups. If statuses is nil, it asks the members first.
-func (t Target) history(ctx context.Context, h *history.History, statuses []etcd.MemberStatus) history.Continuity {
-	client, err := t.Connect(nil)
-	if err != nil {
-		return history.Continuity{}
-	}
-	defer client.Close()
-	if statuses == nil {
-		statuses, _ = client.Status(ctx) // the error is that of ctx
-	}
-	return h.RelateRunning(ctx, history.Running{Client: client, Statuses: statuses}, time.Now())
-}
 
 // AcceptLine confirms a line as a history of the cluster, and returns the result for a person. The line can also be
 // that of a running cluster that went back and has no backup yet. For any other id, the error is [ErrNoLine].
@@ -49,7 +34,7 @@ func (t Target) AcceptLine(ctx context.Context, id string) (string, error) {
 
 	line, err := findLine(stored, id)
 	if !line.Unconfirmed() {
-		switch h := t.history(ctx, stored, nil); {
+		switch h := t.Relate(ctx, stored, nil); {
 		case h.WentBack() && h.Line.Line == id:
 			line, line.Cluster = h.Line, repo.Cluster()
 			if err = repo.OpenLine(ctx, line); !errors.Is(err, repository.ErrNoStore) {

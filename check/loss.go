@@ -52,7 +52,7 @@ func (t Target) FindLosses(ctx context.Context, repo *repository.Repository, con
 	if len(h.Holds) > 0 { // a store that does not answer is a problem of its own
 		return nil, configured
 	}
-	backup := BeforeBreak(t.history(ctx, h, nil))
+	backup := BeforeBreak(t.Relate(ctx, h, nil))
 	if backup.ID == "" {
 		return nil, configured
 	}
@@ -83,7 +83,7 @@ func (t Target) readRecordsAfterBreak(ctx context.Context, c *Result,
 	if err != nil { // checkBackups reports it
 		return nil
 	}
-	backup := t.history(ctx, c.History, c.Survey.Statuses).Backup
+	backup := t.Relate(ctx, c.History, c.Survey.Statuses).Backup
 	if backup.ID == "" {
 		return nil
 	}

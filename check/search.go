@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/cluster/missed"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/history"
@@ -50,7 +51,7 @@ func (t Target) Search(ctx context.Context, repo *repository.Repository, compare
 	c.add(JudgeHistory(diagnosis.Find(c.Facts))...)
 
 	_, hasBackup := finder.Latest()
-	isCompared := !hasBackup || v.searchesUnsettled && isOwnHistory(f.running.history, finder.Lines)
+	isCompared := !hasBackup || v.searchesUnsettled && missed.IsOwnHistory(f.running.history, finder.Lines)
 	isOther := func(p message.Finding) bool { return !slices.Contains(SearchedProblems, p.Name) }
 	return Searched{Problems: slices.DeleteFunc(c.Problems, isOther), Missed: c.Facts.Missed,
 		IsComplete: isCompared && !c.isSearchCut && finder.Unlisted() == nil && ctx.Err() == nil}

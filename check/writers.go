@@ -20,7 +20,7 @@ func (t Target) acceptAsSole(ctx context.Context, repo *repository.Repository, s
 		return "", nil
 	}
 
-	h := t.history(ctx, stored, nil)
+	h := t.Relate(ctx, stored, nil)
 	named, _ := stored.Line(id) // AcceptLine reports an unknown one
 	switch {
 	case named.ClusterID != fork.ClusterID && id != h.Line.Line:

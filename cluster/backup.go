@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -18,8 +17,8 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// TakeFlags configure a backup.
-type TakeFlags struct {
+// A BackupRequest configures a backup. The zero value is an ordinary one.
+type BackupRequest struct {
 	Prove bool
 	Held  bool   // refuse while a restore is under way
 	run   string // the restore that this backup belongs to
@@ -31,8 +30,70 @@ type TakeFlags struct {
 	Moments func(clusterID string) catalog.Moments // as [backup.TakeOptions.Moments]
 }
 
-// Take takes a backup of the cluster.
-func (c *Cluster) Take(ctx context.Context, repo *repository.Repository, f TakeFlags,
+// TakeFlags is the former name of [BackupRequest].
+type TakeFlags = BackupRequest
+
+// Backup takes a backup that the operator has asked for, and waits for a busy store. If the result has an ID, the
+// backup exists, also with an error.
+func (c *Cluster) Backup(ctx context.Context, r BackupRequest) (backup.Result, error) {
+	if err := c.RequireName(ctx); err != nil {
+		return backup.Result{}, err
+	}
+	ctx = c.WaitWhileBusy(ctx)
+	repo, err := c.Repository(ctx)
+	if err != nil {
+		return backup.Result{}, err
+	}
+
+	defer c.Reporter().Close()
+	result, err := c.Take(ctx, repo, r, c.Reporter())
+	if err == nil {
+		c.settleAfterBackup(ctx, repo, result.Manifest)
+	}
+	return result, err
+}
+
+// A BackupPlan is what [Cluster.Backup] would do.
+type BackupPlan struct {
+	Members     []etcd.MemberStatus // that can be backed up, in the order of the attempts; never empty
+	Rejected    []etcd.Rejected
+	IsEncrypted bool
+}
+
+// PlanBackup has the refusals of [Cluster.Backup], and changes nothing.
+func (c *Cluster) PlanBackup(ctx context.Context) (plan BackupPlan, err error) {
+	if err := c.RequireName(ctx); err != nil {
+		return plan, err
+	}
+	ctx = c.WaitWhileBusy(ctx)
+	repo, err := c.Repository(ctx)
+	if err != nil {
+		return plan, err
+	}
+	if repo, err = c.ForWriting(ctx, repo); err != nil {
+		return plan, err
+	}
+	plan.IsEncrypted = repo.IsEncrypting()
+
+	client, err := c.Dial()
+	if err != nil {
+		return plan, err
+	}
+	defer client.Close()
+	client.Follow(ctx)
+	all, err := client.Status(ctx)
+	if err != nil {
+		return plan, err
+	}
+	if plan.Members, plan.Rejected = etcd.Choose(all); len(plan.Members) == 0 {
+		return plan, &etcd.Unusable{Rejected: plan.Rejected}
+	}
+	return plan, nil
+}
+
+// Take is [Cluster.Backup] as a step of other work, such as a restore or a job of the service, which has opened the
+// repository and settled the cluster's name.
+func (c *Cluster) Take(ctx context.Context, repo *repository.Repository, r BackupRequest,
 	reporter backup.Progress) (backup.Result, error) {
 	repo, err := c.ForWriting(ctx, repo)
 	if err != nil {
@@ -42,7 +103,7 @@ func (c *Cluster) Take(ctx context.Context, repo *repository.Repository, f TakeF
 		c.Log().Warn(missed)
 	}
 	var client *etcd.Client
-	if f.File == "" || len(c.Settings.Endpoints) > 0 {
+	if r.File == "" || len(c.Settings.Endpoints) > 0 {
 		var err error
 		if client, err = c.Dial(); err != nil {
 			return backup.Result{}, err
@@ -63,9 +124,9 @@ func (c *Cluster) Take(ctx context.Context, repo *repository.Repository, f TakeF
 	return backup.Take(ctx, backup.TakeOptions{
 		Cluster: c.Settings.Name, Client: client, Configured: c.Configured(), Repository: repo, Spool: c.Spool(),
 		Agents: facts, Files: files.Collect,
-		Prove: f.Prove, Idle: time.Duration(c.Settings.Snapshot.StallTimeout), Config: sanitized, RefuseHeld: f.Held,
-		Moments: f.Moments, File: f.File, ReplaceLine: f.ReplaceLine,
-		Run: f.run, ID: f.ID, Command: c.Command(),
+		Prove: r.Prove, Idle: time.Duration(c.Settings.Snapshot.StallTimeout), Config: sanitized, RefuseHeld: r.Held,
+		Moments: r.Moments, File: r.File, ReplaceLine: r.ReplaceLine,
+		Run: r.run, ID: r.ID, Command: c.Command(),
 		Version: c.Session.Version, Host: Hostname(), User: DescribeUser(), Progress: reporter, Log: c.Log(),
 	})
 }
@@ -87,27 +148,6 @@ func (c *Cluster) manifestConfig(writer *repository.Repository) (json.RawMessage
 func (c *Cluster) Spool() backup.Spool {
 	return backup.Spool{Dir: string(c.Config.SpoolDir), AllowMemory: c.Config.AllowTmpfsSpool,
 		IsByFlags: c.IsByFlags()}
-}
-
-// ImportOptions returns the options for storing a database file as a backup.
-func (c *Cluster) ImportOptions(ctx context.Context) (o backup.TakeOptions, err error) {
-	repo, err := c.Repository(ctx)
-	if err != nil {
-		return o, err
-	}
-	writer, _ := repo.ForWriting(ctx) // the caller asks again, and reports the error
-	sanitized, err := c.manifestConfig(cmp.Or(writer, repo))
-	if err != nil {
-		return o, err
-	}
-	facts, err := c.agentFacts()
-	if err != nil {
-		return o, err
-	}
-	return backup.TakeOptions{Cluster: c.Settings.Name, Repository: repo, Spool: c.Spool(), Agents: facts,
-		Config:  sanitized,
-		Command: c.Command(),
-		Version: c.Session.Version, Host: Hostname(), User: DescribeUser(), Progress: c.Reporter(), Log: c.Log()}, nil
 }
 
 // DescribeMissedRotation returns that the identity file has a new key which the recipients lack, or "". So it is on a

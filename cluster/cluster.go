@@ -48,6 +48,7 @@ type Cluster struct {
 	IdentityFile *archive.IdentityFile // if it was read already
 
 	urls            []string        // of the stores, if a Source describes the cluster; nil: a configuration does
+	isNameless      bool            // a Source describes the cluster, with neither a name nor a path
 	alsoChosen      []string        // see Choosing
 	configuredQueue archive.Queue   // see UseConfiguredQueue
 	kept            *keptRepository // see WithOneRepository

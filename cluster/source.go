@@ -62,6 +62,7 @@ func (s *Session) OpenSource(src Source, name string) (*Cluster, error) {
 		return nil, err
 	}
 	c.urls, c.HasDefaultEndpoint = src.Stores, isDefault
+	c.isNameless = name == "" && src.Path == ""
 	return c, c.AddSigners(src.Signers, c.Settings.IdentityFile)
 }
 

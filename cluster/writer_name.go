@@ -16,22 +16,37 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// This file is about the names in a store.
-
 // OpenPlace opens the stores of c.
 func (c *Cluster) OpenPlace(ctx context.Context) (names.Place, error) {
 	o, err := c.RepositoryOptions(ctx)
 	return names.Place{Stores: o.Stores, Path: c.Settings.Path}, err
 }
 
-// ListWriterChoices returns the names among which a writer without a name must choose. The result is empty if the
-// writer can take its usual name.
-func (c *Cluster) ListWriterChoices(ctx context.Context) ([]names.StoredName, error) {
+// RequireName returns a [NamelessError] for a writer by flags that has no name, unless it can take its usual one.
+func (c *Cluster) RequireName(ctx context.Context) error {
+	if !c.isNameless {
+		return nil
+	}
 	place, err := c.OpenPlace(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return place.ListChoices(ctx), nil
+	if stored := place.ListChoices(ctx); len(stored) > 0 {
+		return &NamelessError{Stored: stored}
+	}
+	return nil
+}
+
+// A NamelessError means that a writer must choose among the names in its stores, or a new one. It wraps a refusal that
+// offers no command lines. [RefuseNameless] spells them.
+type NamelessError struct{ Stored []names.StoredName }
+
+func (e *NamelessError) Error() string { return e.Unwrap().Error() }
+
+func (e *NamelessError) Unwrap() error {
+	return RefuseNameless(e.Stored, func(name string, _ ...message.Flag) message.Choice {
+		return message.After("name the cluster " + name)
+	})
 }
 
 // RefuseNameless returns the refusal of a writer that must choose among these names, or a new one. as returns the

@@ -45,16 +45,16 @@ type Cluster struct {
 	// Guard is asked before each backup and each expiry, and can be nil. A refusal prevents both. Any other error
 	// prevents only the expiry, because one store that fails must not stop the backups to another.
 	Guard func(context.Context) error
-	// ExpireOptions returns the options of retention in a repository.
-	ExpireOptions func(*repository.Repository) backup.ExpireOptions
+	// Expire applies the retention under the id of a run.
+	Expire func(ctx context.Context, log *slog.Logger, run string) (backup.Expiry, error)
+	// Verify verifies one backup, as far as the keys allow.
+	Verify func(context.Context, *slog.Logger, *repository.Repository, catalog.Snapshot) (backup.Verification, error)
 	// Defrag is [defrag.RunScheduled].
 	Defrag func(context.Context, *slog.Logger, *repository.Repository) (defrag.Report, error)
 	// Drill rehearses a restore.
 	Drill Work
 	// LastDrill is [clusterJobs.Drilled].
 	LastDrill func(context.Context) (*LastDrill, error)
-	// Rows returns backups in the form in which the API lists them.
-	Rows func([]catalog.Snapshot) any
 }
 
 // clusterWork makes the work of the service for one cluster.
@@ -174,7 +174,7 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (clusterJobs, error) {
 			if h.Warn(c.program.Log.With("cluster", cl.Name)); h.SnapsErr != nil && len(h.Snaps) == 0 {
 				return nil, h.SnapsErr
 			}
-			return c.Rows(h.Snaps), nil
+			return backup.ListEntries(c.Config.Name, h.Snaps), nil
 		},
 		Schedules: func(ctx context.Context, next int) (any, error) { return Upcoming(ctx, cl, repo, time.Now(), next) },
 		Check: func(ctx context.Context) (any, error) {

@@ -100,10 +100,7 @@ func (c clusterWork) expire(ctx context.Context, log *slog.Logger, run string) (
 		return CaptureReport{}, err
 	}
 
-	o := c.ExpireOptions(c.Repository.Logging(log))
-	o.ID, o.Log = run, log
-	policy, _ := c.Config.Policy()
-	result, err := backup.Expire(ctx, policy, false, o)
+	result, err := c.Expire(ctx, log, run)
 	if errors.Is(err, backup.ErrUnusual) {
 		err = fmt.Errorf("%w; if that is right: %s", err, message.Mention(ctx, "expire", c.Config.Name, "--accept-unusual"))
 	}
@@ -175,17 +172,10 @@ func (c clusterWork) verify(ctx context.Context, log *slog.Logger, _ string) (Ca
 		}
 		left--
 		c.forget(snap.ManifestKey())
-		scope := backup.ScopeFull
-		if snap.Encrypted && c.Config.IdentityFile == "" {
-			scope = backup.ScopeStored
-		}
-		own := log.With("backup", snap.ID)
-		result, err := backup.Verify(ctx, snap, backup.VerifyOptions{Repository: repo, Spool: c.Spool, Scope: scope,
-			Version: c.program.Version, Host: c.program.Host, User: c.program.User,
-			Progress: c.program.Progress(own), Log: log})
+		result, err := c.Verify(ctx, log, repo, snap)
 		switch {
 		case err == nil:
-			own.Info("backup "+snap.ID+" is verified", "scope", string(result.Scope))
+			log.Info("backup "+snap.ID+" is verified", "backup", snap.ID, "scope", string(result.Scope))
 		case errors.Is(err, backup.ErrGone): // by retention
 			continue
 		}

@@ -281,17 +281,34 @@ func (s *simulation) open(_ context.Context, cfg *config.Config, cl *config.Clus
 			return backup.Take(ctx, backup.TakeOptions{Cluster: cl.Name, Client: client, Configured: configured,
 				Repository: repo, Spool: spool, RefuseHeld: true, ID: run, Version: "test", Log: log})
 		},
-		ExpireOptions: func(repo *repository.Repository) backup.ExpireOptions {
-			return backup.ExpireOptions{Repository: repo, ClusterID: configured.RunningID, Cautious: true,
-				ChangesFor: cl.ChangesFor(), DeleteAfter: time.Duration(cl.Retention.DeleteAfter),
-				OtherCluster: func(ctx context.Context, h *history.History) string {
-					if found := configured.CompareRunning(ctx, h); len(found) > 0 {
-						return found[0].What
-					}
-					return ""
-				}}
+		Expire: func(ctx context.Context, log *slog.Logger, run string) (backup.Expiry, error) {
+			policy, _ := cl.Policy()
+			o := s.expireOptions(cl, repo.Logging(log))
+			o.ID, o.Log = run, log
+			return backup.Expire(ctx, policy, false, o)
+		},
+		Verify: func(ctx context.Context, log *slog.Logger, repo *repository.Repository, snap catalog.Snapshot) (
+			backup.Verification, error) {
+			o := backup.VerifyOptions{Repository: repo, Spool: spool, Scope: backup.ScopeFull, Log: log}
+			if cl.IdentityFile == "" {
+				o.Scope = backup.ScopeStored
+			}
+			return backup.Verify(ctx, snap, o)
 		},
 	}, err
+}
+
+// expireOptions returns the options of retention that the command has.
+func (s *simulation) expireOptions(cl *config.Cluster, repo *repository.Repository) backup.ExpireOptions {
+	configured := cl.Identity(s.member.connect)
+	return backup.ExpireOptions{Repository: repo, ClusterID: configured.RunningID, Cautious: true,
+		ChangesFor: cl.ChangesFor(), DeleteAfter: time.Duration(cl.Retention.DeleteAfter),
+		OtherCluster: func(ctx context.Context, h *history.History) string {
+			if found := configured.CompareRunning(ctx, h); len(found) > 0 {
+				return found[0].What
+			}
+			return ""
+		}}
 }
 
 // makePast stores what serve would have stored by now.
@@ -310,7 +327,7 @@ func (s *simulation) makePast() {
 		s.must(err)
 		s.must(c.Repository.Record(ctx, catalog.Run{ID: catalog.NewID(catalog.KindRun), Kind: "watch", Outcome: "ok",
 			Cluster: cl.Name, Started: time.Now().UTC(), Ended: time.Now().UTC()}))
-		if o := c.ExpireOptions(c.Repository); left <= o.DeleteAfter+time.Hour { // from then on, the marks matter
+		if o := s.expireOptions(cl, c.Repository); left <= o.DeleteAfter+time.Hour { // from then on, the marks matter
 			o.AcceptUnusual = true
 			_, err = backup.Expire(ctx, policy, false, o)
 			s.must(err)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/cluster/internal/parallel"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore/summary"
@@ -68,7 +69,7 @@ func (p Place) ListChoices(ctx context.Context) []StoredName {
 // ReadNames returns the newest backup of each of these paths in the stores of p.
 func (p Place) ReadNames(ctx context.Context, paths []string) []StoredName {
 	stored := make([]StoredName, len(paths))
-	sideBySide(len(paths), func(i int) {
+	parallel.Each(len(paths), func(i int) {
 		newest, _ := Place{Stores: p.Stores, Path: paths[i]}.ReadLatest(ctx) // the name is a choice all the same
 		stored[i] = StoredName{Path: paths[i], Newest: newest}
 	})

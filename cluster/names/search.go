@@ -6,8 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/requorum/requorum/cluster/internal/parallel"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
@@ -19,8 +18,6 @@ import (
 const (
 	maxFolders = 2000 // that are listed
 	maxEntries = 2000 // of one folder
-
-	namesAtOnce = 16 // folders or clusters that are read at the same time
 )
 
 // ErrLargeStore means that the search for clusters has ended at one of its limits.
@@ -57,7 +54,7 @@ func pathsIn(ctx context.Context, stores ...storage.Store) (paths []string, unli
 func listPaths(ctx context.Context, s storage.Store) (paths []string, unlisted error) {
 	for level, left := []string{""}, maxFolders; len(level) > 0; left -= len(level) {
 		folders, errs := make([][]string, len(level)), make([]error, len(level))
-		sideBySide(len(level), func(i int) { folders[i], errs[i] = listFolders(ctx, s, level[i]) })
+		parallel.Each(len(level), func(i int) { folders[i], errs[i] = listFolders(ctx, s, level[i]) })
 
 		var next []string
 		for i, parent := range level {
@@ -100,17 +97,4 @@ func listFolders(ctx context.Context, s storage.Store, parent string) (folders [
 		}
 	}
 	return folders, nil
-}
-
-// sideBySide calls read with 0 to n-1, and waits for all calls.
-func sideBySide(n int, read func(i int)) {
-	var readers errgroup.Group
-	readers.SetLimit(namesAtOnce)
-	for i := range n {
-		readers.Go(func() error {
-			read(i)
-			return nil
-		})
-	}
-	_ = readers.Wait() // no reader returns an error
 }

@@ -120,3 +120,16 @@ func knownID(id uint64) string {
 	}
 	return etcd.HexID(id)
 }
+
+// Relate compares the running cluster with its backups. If statuses is nil, it asks the members first.
+func (c ConfiguredCluster) Relate(ctx context.Context, h *History, statuses []etcd.MemberStatus) Continuity {
+	client, err := c.Connect(nil)
+	if err != nil {
+		return Continuity{}
+	}
+	defer client.Close()
+	if statuses == nil {
+		statuses, _ = client.Status(ctx) // the error is that of ctx
+	}
+	return h.RelateRunning(ctx, Running{Client: client, Statuses: statuses}, time.Now())
+}

@@ -12,16 +12,16 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// KeysOutcome is what [ApplyKeys] has done.
+// KeysOutcome is what [applyKeys] has done.
 type KeysOutcome struct {
 	Saved   string               // the ID of the import that undoes the writes; empty if none was tried
 	Results map[string]KeyResult // by key, of those that were tried
 	Left    int                  // the number of results that are not Written
 }
 
-// ApplyKeys saves the keys that the steps change, and then writes them. It writes nothing unless they are saved. No
+// applyKeys saves the keys that the steps change, and then writes them. It writes nothing unless they are saved. No
 // step may be skipped. It reports to f.Say. The outcome is also valid with an error.
-func ApplyKeys(ctx context.Context, f *history.Finder, client *etcd.Client, to backup.SafetyCopyPlaces,
+func applyKeys(ctx context.Context, f *history.Finder, client *etcd.Client, to backup.SafetyCopyPlaces,
 	steps []KeyStep) (
 	o KeysOutcome, err error) {
 	if err := refuseSplitKeys(ctx, client, steps); err != nil {

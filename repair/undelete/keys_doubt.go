@@ -18,7 +18,7 @@ func (d doubt) covers(key string) bool { return !d.certain[key] }
 
 // findDoubt reads the changes after a point that is not exact. If some of them are compacted, it reads the next state
 // that is known.
-func findDoubt(ctx context.Context, f *history.Finder, r KeysRequest,
+func findDoubt(ctx context.Context, f *history.Finder, r keyQuery,
 	differences []history.KeyDifference) (doubt, error) {
 	d := doubt{certain: map[string]bool{}, unseen: true}
 	for _, one := range differences {
@@ -61,7 +61,7 @@ func findDoubt(ctx context.Context, f *history.Finder, r KeysRequest,
 
 // readLater finds the keys that a later backup still has in the version of the point. Any other key may have existed in
 // between.
-func (d *doubt) readLater(ctx context.Context, f *history.Finder, r KeysRequest) error {
+func (d *doubt) readLater(ctx context.Context, f *history.Finder, r keyQuery) error {
 	later, found := f.Later(ctx, r.Point)
 	if !found {
 		return nil

@@ -32,7 +32,7 @@ type NamedKey struct {
 func (k NamedKey) Exists() bool { return k.Now.ModRevision > 0 }
 
 // findLastValues returns the keys of the request in key order, each once.
-func findLastValues(ctx context.Context, f *history.Finder, client *etcd.Client, r KeysRequest) ([]NamedKey, error) {
+func findLastValues(ctx context.Context, f *history.Finder, client *etcd.Client, r keyQuery) ([]NamedKey, error) {
 	names := slices.Compact(slices.Sorted(slices.Values(r.Keys)))
 	if len(names) == 0 {
 		return nil, nil
@@ -72,7 +72,7 @@ func findLastValues(ctx context.Context, f *history.Finder, client *etcd.Client,
 // it returns the last deletion, or nil. The error is a refusal if several deletions have removed the missing keys, or
 // if the state just before the deletion is not known. end is the revision at which the search has given up, or 0.
 func findPrefixDeletion(ctx context.Context, f *history.Finder, client *etcd.Client, leases liveLeases,
-	r KeysRequest) (_ *history.Deletion, end int64, _ error) {
+	r keyQuery) (_ *history.Deletion, end int64, _ error) {
 	if len(r.Prefixes) == 0 {
 		return nil, 0, nil
 	}

@@ -32,7 +32,7 @@ const (
 // liveLeases has the granted TTLs of the leases that the running cluster was asked for; 0 if a lease has ended.
 type liveLeases struct {
 	client     *etcd.Client
-	kubernetes []string // see [KeysRequest]
+	kubernetes []string // see [keyQuery]
 	granted    map[int64]int64
 }
 
@@ -82,7 +82,7 @@ func (l liveLeases) selectReturning(ctx context.Context, keys []dbfile.Version) 
 
 // findObstacles returns why missing keys cannot return with their leases, by key. It has no entry for those that can.
 // before is the state of the prefixes.
-func (l liveLeases) findObstacles(ctx context.Context, f *history.Finder, r KeysRequest, before history.Point,
+func (l liveLeases) findObstacles(ctx context.Context, f *history.Finder, r keyQuery, before history.Point,
 	differences []history.KeyDifference) (map[string]string, error) {
 	obstacles := map[string]string{}
 	var candidates []dbfile.Version

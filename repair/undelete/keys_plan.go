@@ -24,8 +24,8 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// A KeysRequest selects the keys to put back.
-type KeysRequest struct {
+// A keyQuery is a [KeysRequest] with its state, and with what the configuration adds.
+type keyQuery struct {
 	Cluster        string   // its name
 	Keys, Prefixes []string // may overlap; the empty prefix selects all keys
 	Point          history.Point
@@ -48,7 +48,7 @@ type KeysRequest struct {
 	OtherCluster, IgnoreQuota bool // the answers to refusals
 }
 
-func (r KeysRequest) ranges() (all []dbfile.KeyRange) {
+func (r keyQuery) ranges() (all []dbfile.KeyRange) {
 	for _, key := range r.Keys {
 		all = append(all, dbfile.OneKey(key))
 	}
@@ -110,10 +110,10 @@ func ShowKeySteps(out io.Writer, steps []KeyStep) error {
 	return w.Flush()
 }
 
-// NewKeysPlan compares the past state with the running cluster, and decides for each key that differs. The steps are
+// newKeysPlan compares the past state with the running cluster, and decides for each key that differs. The steps are
 // valid until f is closed. The error is an [agents.Refusal] if the state is of another cluster, if a search finds no
 // single state, if an object of Kubernetes would be written, or if the writes do not fit into the quota.
-func NewKeysPlan(ctx context.Context, f *history.Finder, client *etcd.Client, r KeysRequest) (p KeysPlan, err error) {
+func newKeysPlan(ctx context.Context, f *history.Finder, client *etcd.Client, r keyQuery) (p KeysPlan, err error) {
 	if r.Undo && (!r.Point.Partial() || r.Point.Past) {
 		return p, fmt.Errorf("%w: --undo needs the ID that restore-keys printed, which %s also shows; "+
 			"for other states, give --at", catalog.ErrReference, message.Mention(ctx, "list"))
@@ -184,7 +184,7 @@ func NewKeysPlan(ctx context.Context, f *history.Finder, client *etcd.Client, r 
 
 // selectStates chooses the state for each requested key and prefix.
 func (p *KeysPlan) selectStates(ctx context.Context, f *history.Finder, client *etcd.Client, leases liveLeases,
-	r KeysRequest) (err error) {
+	r keyQuery) (err error) {
 	p.Point = r.Point
 	if r.Searches {
 		if p.Deletion, p.SearchEnd, err = findPrefixDeletion(ctx, f, client, leases, r); err != nil {
@@ -226,7 +226,7 @@ func (p KeysPlan) points() (all []history.Point) {
 }
 
 // findUnmet sets Unknown and IsIncomplete.
-func (p *KeysPlan) findUnmet(ctx context.Context, f *history.Finder, r KeysRequest) error {
+func (p *KeysPlan) findUnmet(ctx context.Context, f *history.Finder, r keyQuery) error {
 	steps := map[string]KeyStep{}
 	for _, s := range p.Steps {
 		steps[s.Key()] = s

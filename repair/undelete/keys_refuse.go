@@ -17,7 +17,7 @@ import (
 )
 
 // refuseForeign returns a refusal if the past state is of another cluster than the one at the endpoints.
-func refuseForeign(ctx context.Context, f *history.Finder, client *etcd.Client, r KeysRequest) error {
+func refuseForeign(ctx context.Context, f *history.Finder, client *etcd.Client, r keyQuery) error {
 	source := history.Cluster{Where: "in " + r.Point.Source.String()}
 	switch {
 	case r.OtherCluster, r.Point.Kind == history.KindCluster:
@@ -46,7 +46,7 @@ func refuseForeign(ctx context.Context, f *history.Finder, client *etcd.Client, 
 
 // refuseRedirect returns a refusal if endpoints that replace the configured ones lead to another cluster. No flag
 // accepts that, because the safety copy would be stored with the backups of the configured cluster.
-func refuseRedirect(ctx context.Context, f *history.Finder, client *etcd.Client, r KeysRequest) error {
+func refuseRedirect(ctx context.Context, f *history.Finder, client *etcd.Client, r keyQuery) error {
 	if !r.IsRedirected {
 		return nil
 	}
@@ -89,7 +89,7 @@ func refuseLocalEtcd(found history.Mismatch, name string) agents.Refusal {
 
 // refuseDiverged returns an error if members are of different clusters, or have other data at the same raft index. Each
 // member decides the conditions of a transaction by itself, so only some would write the keys.
-func refuseDiverged(ctx context.Context, client *etcd.Client, all []etcd.MemberStatus, r KeysRequest) error {
+func refuseDiverged(ctx context.Context, client *etcd.Client, all []etcd.MemberStatus, r keyQuery) error {
 	if mixed := etcd.MixedClusters(all); mixed != "" {
 		return fmt.Errorf("%s; %s shows how to repair that first", mixed, message.Mention(ctx, "check", r.Cluster))
 	}
@@ -143,7 +143,7 @@ func findChanged(ctx context.Context, client *etcd.Client, steps []KeyStep) (map
 
 // refuseQuota returns a refusal if the writes can bring a member to its quota. Free pages in its database do not count,
 // because they can be too scattered for the new rows.
-func refuseQuota(ctx context.Context, client *etcd.Client, r KeysRequest, steps []KeyStep) error {
+func refuseQuota(ctx context.Context, client *etcd.Client, r keyQuery, steps []KeyStep) error {
 	var need int64
 	for _, s := range steps {
 		if s.Skip == "" {

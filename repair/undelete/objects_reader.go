@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/kube"
@@ -20,9 +22,8 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// The code in objects*.go reads the objects of Kubernetes in past states, without an API server.
-
-// A ObjectReader reads the objects of one cluster. All fields are needed. It is not safe for concurrent use.
+// An ObjectReader reads the objects of Kubernetes in past states of one cluster, without an API server. It is not safe
+// for concurrent use.
 type ObjectReader struct {
 	*history.Finder
 	Prefix string    // of the API servers, with its last slash
@@ -30,7 +31,10 @@ type ObjectReader struct {
 	// KeysOf returns the encryption keys that are stored with a backup.
 	KeysOf func(context.Context, catalog.Snapshot) (kube.Keys, error)
 
-	loaded map[string]bool // the backups whose keys were read
+	cluster *cluster.Cluster
+	places  backup.SafetyCopyPlaces
+	undo    string          // see [ObjectSource]
+	loaded  map[string]bool // the backups whose keys were read
 }
 
 // A Query selects objects. The zero value selects all.

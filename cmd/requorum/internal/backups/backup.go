@@ -10,22 +10,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
-	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/restore/summary"
 	"github.com/requorum/requorum/storage/catalog"
-	"github.com/requorum/requorum/storage/repository"
 )
 
 func NewBackupCommand(env *wiring.Env) *cobra.Command {
 	from := wiring.SourceFlags{IsWriter: true}
-	var f cluster.TakeFlags
+	var r cluster.BackupRequest
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:         "backup [CLUSTER]",
@@ -40,53 +37,41 @@ snapshot. The snapshot must come from this cluster, and be newer than the last b
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch isFile := cmd.Flags().Changed("from-file"); {
-			case isFile && f.File == "":
+			case isFile && r.File == "":
 				return message.Usage("--from-file is empty: name the snapshot")
-			case !isFile && f.ReplaceLine != "":
+			case !isFile && r.ReplaceLine != "":
 				return message.Usage("--replace-line needs --from-file; lines accept confirms the history of a running cluster")
-			case isFile && (f.Prove || dryRun):
+			case isFile && (r.Prove || dryRun):
 				return message.Usage("--from-file takes neither --prove nor --plan; import --plan checks a file")
 			}
-			from.NeedsNoEtcd = f.File != ""
-			return runBackup(cmd.Context(), env, from, strings.Join(args, ""), f, dryRun)
+			from.NeedsNoEtcd = r.File != ""
+			c, err := env.TargetOr(&from, strings.Join(args, ""))
+			if err != nil {
+				return err
+			}
+			if dryRun {
+				return planBackup(cmd.Context(), env, c.Cluster)
+			}
+			return RunBackup(cmd.Context(), env, c.Cluster, r)
 		},
 	}
 	from.AddEndpoints(cmd)
 	from.AddSpool(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&f.File, "from-file", "", "store the snapshot in `FILE` instead of taking one")
-	flags.StringVar(&f.ReplaceLine, "replace-line", "", "")
+	flags.StringVar(&r.File, "from-file", "", "store the snapshot in `FILE` instead of taking one")
+	flags.StringVar(&r.ReplaceLine, "replace-line", "", "")
 	flags.Lookup("replace-line").Hidden = true // only the refusal of a file knows the value, and prints the command
-	flags.BoolVar(&f.Prove, "prove", false, "compare the snapshot with another member, also above 32 MiB")
-	flags.BoolVar(&f.Held, "refuse-held", false, "refuse to back up while a restore is unfinished")
+	flags.BoolVar(&r.Prove, "prove", false, "compare the snapshot with another member, also above 32 MiB")
+	flags.BoolVar(&r.Held, "refuse-held", false, "refuse to back up while a restore is unfinished")
 	from.AddUnencrypted(cmd)
 	cli.AddPlan(cmd, &dryRun, "say which member would be asked and where the backup would go")
 	return cmd
 }
 
-func runBackup(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, name string, f cluster.TakeFlags,
-	dryRun bool) error {
-	t, err := env.TargetOr(&from, name)
-	if err != nil {
-		return err
-	}
-	if err := t.RequireWriterName(ctx, name); err != nil {
-		return err
-	}
-	ctx = t.WaitWhileBusy(ctx)
-	repo, err := t.Repository(ctx)
-	if err != nil {
-		return err
-	}
-	if dryRun {
-		return backupDryRun(ctx, t, repo)
-	}
-	result, err := t.Take(ctx, repo, f, env.Reporter)
-	if err == nil {
-		check.TargetOf(t.Cluster).SettleAfterBackup(ctx, repo, result.Manifest)
-	}
-	env.Reporter.Close()
-	return PrintBackup(env.App, result, err)
+// RunBackup takes a backup, and prints it.
+func RunBackup(ctx context.Context, env *wiring.Env, c *cluster.Cluster, r cluster.BackupRequest) error {
+	result, err := c.Backup(ctx, r)
+	return PrintBackup(env.App, result, env.OfferNames(err))
 }
 
 // PrintBackup shows the backup that a command has made.
@@ -102,11 +87,11 @@ func PrintBackup(a *cli.App, result backup.Result, err error) error {
 	if m.Sealed() {
 		sealed = "encrypted"
 	}
-	cluster := m.Cluster + ": "
+	prefix := m.Cluster + ": "
 	if a.UsesFlags() && m.Cluster == config.DefaultCluster {
-		cluster = ""
+		prefix = ""
 	}
-	fmt.Fprintf(a.Prose(a.Out), "%stook backup %s at revision %d: %s, %s%s, %s\n", cluster, m.ID, m.Revision,
+	fmt.Fprintf(a.Prose(a.Out), "%stook backup %s at revision %d: %s, %s%s, %s\n", prefix, m.ID, m.Revision,
 		summary.FormatKeys(m.Keys), catalog.Size(storedBytes(m)), describePlace(a, result.Stores), sealed)
 	return err
 }
@@ -133,43 +118,28 @@ func storedBytes(m catalog.Manifest) int64 {
 	return m.Snapshot().StoredBytes + int64(len(text))
 }
 
-func backupDryRun(ctx context.Context, t *wiring.Target, repo *repository.Repository) error {
-	repo, err := t.ForWriting(ctx, repo)
+func planBackup(ctx context.Context, env *wiring.Env, c *cluster.Cluster) error {
+	plan, err := c.PlanBackup(ctx)
 	if err != nil {
-		return err
+		return env.OfferNames(err)
 	}
-	client, err := t.Dial()
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	client.Follow(ctx)
-	all, err := client.Status(ctx)
-	if err != nil {
-		return err
-	}
-	usable, rejected := etcd.Choose(all)
-	if len(usable) == 0 {
-		return &etcd.Unusable{Rejected: rejected}
-	}
-	if t.JSON() {
+
+	first := plan.Members[0]
+	if env.JSON() {
 		unfit := []map[string]string{}
-		for _, r := range rejected {
+		for _, r := range plan.Rejected {
 			unfit = append(unfit, map[string]string{"name": r.Name, "endpoint": r.Endpoint, "why": r.Why})
 		}
-		return t.PrintJSON(map[string]any{"member": usable[0].Label(), "endpoint": usable[0].Endpoint,
-			"db_bytes": usable[0].DBSize,
-			"revision": usable[0].Revision, "stores": t.Settings.Stores, "encrypted": repo.IsEncrypting(),
-			"rejected": unfit})
+		return env.PrintJSON(map[string]any{"member": first.Label(), "endpoint": first.Endpoint, "db_bytes": first.DBSize,
+			"revision": first.Revision, "stores": c.Settings.Stores, "encrypted": plan.IsEncrypted, "rejected": unfit})
 	}
-	fmt.Fprintf(t.Out, "would back up %s at %s: %s, revision about %d, to %s\n", usable[0].Label(), usable[0].Endpoint,
-		catalog.Size(usable[0].DBSize),
-		usable[0].Revision, strings.Join(t.Settings.Stores, ", "))
-	for _, m := range usable[1:] {
-		t.PrintNote("  next would be %s at %s", m.Label(), m.Endpoint)
+	fmt.Fprintf(env.Out, "would back up %s at %s: %s, revision about %d, to %s\n", first.Label(), first.Endpoint,
+		catalog.Size(first.DBSize), first.Revision, strings.Join(c.Settings.Stores, ", "))
+	for _, m := range plan.Members[1:] {
+		env.PrintNote("  next would be %s at %s", m.Label(), m.Endpoint)
 	}
-	for _, r := range rejected {
-		t.PrintNote("  not %s at %s: %s", r.Name, r.Endpoint, r.Why)
+	for _, r := range plan.Rejected {
+		env.PrintNote("  not %s at %s: %s", r.Name, r.Endpoint, r.Why)
 	}
 	return nil
 }

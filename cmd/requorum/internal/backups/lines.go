@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 )
 
@@ -49,22 +49,20 @@ type knownLine struct {
 }
 
 func runLines(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, name string) error {
-	t, err := env.TargetOr(from, name)
+	c, err := env.TargetOr(from, name)
 	if err != nil {
 		return err
 	}
-	repo, err := t.Repository(ctx)
+	listing, err := c.ListLines(ctx)
 	if err != nil {
 		return err
 	}
-	h := history.Load(ctx, repo)
-	lines, err := h.Lines, h.LinesErr
-	current, _ := h.Current()
+
 	all := []knownLine{}
 	var rows [][]string
-	for _, l := range lines {
+	for _, l := range listing.Lines {
 		k := knownLine{Line: l.Line, ClusterID: l.ClusterID, Opened: l.Time, Source: l.Source,
-			Current: l.Line == current.Line, Confirmed: !l.Unconfirmed(), Reason: l.Reason}
+			Current: l.Line == listing.Current, Confirmed: !l.Unconfirmed(), Reason: l.Reason}
 		all = append(all, k)
 		state := "confirmed"
 		switch {
@@ -76,13 +74,10 @@ func runLines(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, na
 		rows = append(rows, []string{k.Line, k.ClusterID, k.Opened.Format(time.RFC3339), k.Source, state, k.Reason})
 	}
 	if env.JSON() {
-		return env.PrintResult(all, err)
+		return env.PrintResult(all, listing.Unread)
 	}
-	if tableErr := env.Table([]string{"LINE", "CLUSTER ID", "OPENED", "SOURCE", "STATE", "REASON"},
-		rows); tableErr != nil {
-		return tableErr
-	}
-	return err
+	err = env.Table([]string{"LINE", "CLUSTER ID", "OPENED", "SOURCE", "STATE", "REASON"}, rows)
+	return cmp.Or(err, listing.Unread)
 }
 
 // changedLine is the JSON contract of lines accept and lines withdraw.
@@ -100,22 +95,22 @@ func defineChange(env *wiring.Env, change func(check.Target, context.Context, st
 
 	cmd.Args = env.ExactArgs("CLUSTER", "LINE")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		t, err := env.TargetOr(&from, args[0])
+		c, err := env.TargetOr(&from, args[0])
 		if err != nil {
 			return err
 		}
-		result, err := change(check.TargetOf(t.Cluster), cmd.Context(), args[1])
+		result, err := change(check.TargetOf(c.Cluster), cmd.Context(), args[1])
 		if errors.Is(err, check.ErrNoLine) {
-			return message.Usage("cluster %s has no line %s: %s shows them", t.Settings.Name, args[1],
-				t.Mention("lines", t.Settings.Name))
+			return message.Usage("cluster %s has no line %s: %s shows them", c.Settings.Name, args[1],
+				env.Mention("lines", c.Settings.Name))
 		}
 		if err != nil {
 			return err
 		}
 
-		err = reportEmptyStores(cmd.Context(), t)
+		err = c.ReportEmptyStores(cmd.Context())
 		if env.JSON() {
-			return env.PrintResult(changedLine{t.Settings.Name, args[1], result}, err)
+			return env.PrintResult(changedLine{c.Settings.Name, args[1], result}, err)
 		}
 		fmt.Fprintln(env.Out, result)
 		return err

@@ -10,7 +10,7 @@ import (
 type earlyLines map[string]string
 
 // joinBackups moves the backups of early lines to the lines of their restores.
-func (e earlyLines) joinBackups(rows []listed) {
+func (e earlyLines) joinBackups(rows []listRow) {
 	current := map[string]bool{}
 	for _, r := range rows {
 		current[r.Line] = r.Current

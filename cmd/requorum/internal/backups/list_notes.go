@@ -15,7 +15,7 @@ import (
 // This file has the lines below the table of list.
 
 // explainNotes prints the meaning of the words in the column NOTES, and the safety copies.
-func explainNotes(a *cli.App, rows []listed, layout listLayout) {
+func explainNotes(a *cli.App, rows []listRow, layout listLayout) {
 	explainExpiring(a, rows)
 	explainOldLines(a, rows, layout)
 
@@ -37,8 +37,8 @@ func explainNotes(a *cli.App, rows []listed, layout listLayout) {
 }
 
 // explainOldLines prints why the revisions of the table do not continue each other.
-func explainOldLines(a *cli.App, rows []listed, layout listLayout) {
-	if !slices.ContainsFunc(rows, func(r listed) bool { return r.isOfOldLine }) {
+func explainOldLines(a *cli.App, rows []listRow, layout listLayout) {
+	if !slices.ContainsFunc(rows, func(r listRow) bool { return r.isOfOldLine }) {
 		return
 	}
 
@@ -46,7 +46,7 @@ func explainOldLines(a *cli.App, rows []listed, layout listLayout) {
 		a.PrintNote(`"old history": from before the last restore or rebuild, and still restorable`)
 	}
 
-	isRaised := func(r listed) bool { return r.Current && r.Revision >= catalog.RestoreRaise }
+	isRaised := func(r listRow) bool { return r.Current && r.Revision >= catalog.RestoreRaise }
 	switch {
 	case slices.ContainsFunc(rows, isRaised):
 		a.PrintNote("The revision jumps by about a billion because of a restore; that is normal.")
@@ -56,9 +56,9 @@ func explainOldLines(a *cli.App, rows []listed, layout listLayout) {
 }
 
 // explainExpiring prints when the backups are deleted that no rule keeps.
-func explainExpiring(a *cli.App, rows []listed) {
+func explainExpiring(a *cli.App, rows []listRow) {
 	var days []time.Time
-	var marked listed
+	var marked listRow
 	for _, r := range rows {
 		if r.DeleteAt != nil {
 			days, marked = append(days, *r.DeleteAt), r
@@ -89,22 +89,22 @@ func noteDamage(a *cli.App, snaps []catalog.Snapshot) {
 
 // noteLines prints the newest backup of each line, if there are several. Without -v, a line must compete with the
 // current one.
-func noteLines(a *cli.App, rows []listed) {
-	newest := map[string]listed{}
+func noteLines(a *cli.App, rows []listRow) {
+	newest := map[string]listRow{}
 	for _, r := range rows {
 		if r.SavedFor == "" {
 			newest[r.Line] = r
 		}
 	}
 
-	competes := func(r listed) bool { return !r.Current && !r.Imported && !r.isOfOldLine }
+	competes := func(r listRow) bool { return !r.Current && !r.Imported && !r.isOfOldLine }
 	isWanted := a.IsDetailed() || slices.ContainsFunc(rows, competes)
 	if len(newest) < 2 || !isWanted {
 		return
 	}
 
 	a.PrintNote("%d histories of etcd, called lines; the newest backup of each:", len(newest))
-	byTime := func(x, y listed) int { return x.Time.Compare(y.Time) }
+	byTime := func(x, y listRow) int { return x.Time.Compare(y.Time) }
 	for _, r := range slices.SortedFunc(maps.Values(newest), byTime) {
 		note := ""
 		switch {

@@ -10,10 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
-	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/restore/summary"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -28,23 +27,17 @@ const (
 const usualDelay = 3 * time.Duration(config.DefaultCapture)
 
 // listRanges prints which revisions can be restored exactly, and the gaps between them.
-func listRanges(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
+func listRanges(ctx context.Context, a *cli.App, clusters []*cluster.Cluster) error {
 	rows := catalog.Ranges{}
 	var unread error
 	early := earlyLines{}
-	for _, t := range targets {
-		repo, err := t.Repository(ctx)
+	for _, c := range clusters {
+		l, err := c.ListRanges(ctx)
 		if err != nil {
 			return err
 		}
-		h := history.Load(ctx, repo)
-		ranges, err := h.Ranges(ctx, len(h.Snaps))
-		rows, unread = append(rows, ranges...), errors.Join(unread, err)
-		maps.Copy(early, history.EarlyLines(h.Lines))
-		queue := repo.Changes().Queue
-		for _, span := range queue.Spans(ctx) {
-			a.PrintNote("the changes of %s wait for a store in %s; only this machine reads them there", span, queue)
-		}
+		rows, unread = append(rows, l.Ranges...), errors.Join(unread, l.Unread)
+		maps.Copy(early, l.EarlyLines)
 	}
 	if unread != nil && len(rows) == 0 {
 		return unread
@@ -113,10 +106,9 @@ func rangeTable(ranges catalog.Ranges, isBrief bool) (header []string, table [][
 }
 
 // noteRanges prints the times that can be restored. The revisions can reach further back, and --ranges shows them.
-func noteRanges(ctx context.Context, t *wiring.Target, h *history.History, early earlyLines) {
-	a := t.App
-	ranges, _ := h.Ranges(ctx, summaryReads) // the summary shows what is unknown, and --ranges why
-	if ranges = early.joinRanges(ranges); len(ranges) == 0 {
+func noteRanges(ctx context.Context, a *cli.App, l cluster.Listing, early earlyLines) {
+	ranges := early.joinRanges(l.NewestRanges(ctx, summaryReads))
+	if len(ranges) == 0 {
 		return
 	}
 
@@ -127,7 +119,7 @@ func noteRanges(ctx context.Context, t *wiring.Target, h *history.History, early
 
 	isInexact := func(r catalog.Range) bool { return r.State != catalog.RangeExact }
 	exact := slices.DeleteFunc(slices.Clone(ranges), isInexact)
-	queue := t.Queue()
+	queue := l.Cluster.Queue()
 	for i, r := range exact {
 		exact[i].Until = queue.SeenUntil(catalog.Moment{Time: r.Until, Revision: r.Last})
 	}

@@ -24,18 +24,18 @@ type listLayout struct {
 }
 
 // listTable returns the backups as a table for a terminal of 80 columns. A column without information is left out.
-func listTable(rows []listed, layout listLayout, now time.Time) (header []string, table [][]string) {
+func listTable(rows []listRow, layout listLayout, now time.Time) (header []string, table [][]string) {
 	all := rows
-	notes := func(r listed) string { return backupNotes(r, all, layout) }
+	notes := func(r listRow) string { return backupNotes(r, all, layout) }
 	if layout.isBrief {
 		// In a row, a safety copy looks like a backup. [explainNotes] names it below the table.
-		rows = slices.DeleteFunc(slices.Clone(all), func(r listed) bool { return notes(r) == safetyCopy })
+		rows = slices.DeleteFunc(slices.Clone(all), func(r listRow) bool { return notes(r) == safetyCopy })
 	}
 
-	any := func(is func(listed) bool) bool { return slices.ContainsFunc(rows, is) }
-	hasNotes := any(func(r listed) bool { return notes(r) != "" })
-	hasDrills := any(func(r listed) bool { return r.Drill != nil })
-	hasVerdicts := any(func(r listed) bool { return r.VerifiedAt != nil || r.Failed })
+	any := func(is func(listRow) bool) bool { return slices.ContainsFunc(rows, is) }
+	hasNotes := any(func(r listRow) bool { return notes(r) != "" })
+	hasDrills := any(func(r listRow) bool { return r.Drill != nil })
+	hasVerdicts := any(func(r listRow) bool { return r.VerifiedAt != nil || r.Failed })
 	lacksRoom := layout.isBrief && hasNotes && hasDrills
 	timeFormat := time.RFC3339
 	if lacksRoom && rows[0].Time.Year() == now.Year() { // the first row is the oldest
@@ -45,20 +45,20 @@ func listTable(rows []listed, layout listLayout, now time.Time) (header []string
 	columns := []struct {
 		name  string
 		shown bool
-		cell  func(listed) string
+		cell  func(listRow) string
 	}{
-		{"CLUSTER", layout.hasClusters, func(r listed) string { return r.Cluster }},
-		{"ID", true, func(r listed) string { return r.ID }},
-		{"TIME", true, func(r listed) string { return r.Time.Format(timeFormat) }},
-		{"REVISION", true, func(r listed) string {
+		{"CLUSTER", layout.hasClusters, func(r listRow) string { return r.Cluster }},
+		{"ID", true, func(r listRow) string { return r.ID }},
+		{"TIME", true, func(r listRow) string { return r.Time.Format(timeFormat) }},
+		{"REVISION", true, func(r listRow) string {
 			if r.SavedFor != "" {
 				return "-" // a copy of single keys has revisions of its own
 			}
 			return strconv.FormatInt(r.Revision, 10)
 		}},
-		{"STORED", !lacksRoom, func(r listed) string { return catalog.Size(r.StoredBytes) }},
-		{"VERIFIED", hasVerdicts || !layout.isBrief, func(r listed) string { return verdict(now, r.VerifiedAt, r.Failed) }},
-		{"DRILLED", hasDrills, func(r listed) string {
+		{"STORED", !lacksRoom, func(r listRow) string { return catalog.Size(r.StoredBytes) }},
+		{"VERIFIED", hasVerdicts || !layout.isBrief, func(r listRow) string { return verdict(now, r.VerifiedAt, r.Failed) }},
+		{"DRILLED", hasDrills, func(r listRow) string {
 			if r.Drill == nil {
 				return "-"
 			}
@@ -90,7 +90,7 @@ func verdict(now time.Time, at *time.Time, failed bool) string {
 }
 
 // markOldLines marks the rows of each line whose backups were all taken before those of its cluster's current line.
-func markOldLines(rows []listed) {
+func markOldLines(rows []listRow) {
 	begun := map[string]time.Time{} // by cluster
 	for _, r := range slices.Backward(rows) {
 		if r.Current {
@@ -109,7 +109,7 @@ func markOldLines(rows []listed) {
 }
 
 // backupNotes returns what is special about a backup among others.
-func backupNotes(r listed, all []listed, layout listLayout) string {
+func backupNotes(r listRow, all []listRow, layout listLayout) string {
 	var notes []string
 	if r.Protected {
 		notes = append(notes, "kept")
@@ -117,8 +117,8 @@ func backupNotes(r listed, all []listed, layout listLayout) string {
 	if r.DeleteAt != nil {
 		notes = append(notes, "expiring")
 	}
-	differ := func(same func(other listed) bool) bool {
-		return slices.ContainsFunc(all, func(other listed) bool { return !same(other) })
+	differ := func(same func(other listRow) bool) bool {
+		return slices.ContainsFunc(all, func(other listRow) bool { return !same(other) })
 	}
 	switch {
 	case r.SavedFor != "":
@@ -129,20 +129,20 @@ func backupNotes(r listed, all []listed, layout listLayout) string {
 		if !layout.isBrief {
 			notes = append(notes, "old history")
 		}
-	case !r.Current && differ(func(other listed) bool { return other.Cluster != r.Cluster || other.Line == r.Line }):
+	case !r.Current && differ(func(other listRow) bool { return other.Cluster != r.Cluster || other.Line == r.Line }):
 		notes = append(notes, "other history")
 	}
-	if !r.Encrypted && differ(func(other listed) bool { return !other.Encrypted }) {
+	if !r.Encrypted && differ(func(other listRow) bool { return !other.Encrypted }) {
 		notes = append(notes, "unencrypted")
 	}
-	if differ(func(other listed) bool { return slices.Equal(other.Stores, r.Stores) }) {
+	if differ(func(other listRow) bool { return slices.Equal(other.Stores, r.Stores) }) {
 		notes = append(notes, "in "+strings.Join(r.Stores, ","))
 	}
 	return strings.Join(notes, ", ")
 }
 
 // commonFacts returns what is the same for all backups and has no column.
-func commonFacts(a *cli.App, rows []listed) string {
+func commonFacts(a *cli.App, rows []listRow) string {
 	encrypted, plain, clusters := false, false, []string{}
 	var stores []string
 	saved := 0

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -13,16 +14,16 @@ import (
 // The list of a cluster that was restored, verified and drilled fits a terminal of 80 columns.
 func TestListFits(t *testing.T) {
 	now := time.Date(2026, 12, 18, 15, 10, 0, 0, time.UTC)
-	row := listed{ID: "b9ka6hnv3nn1", Cluster: "payments", Line: "l0123456789a", Revision: 1_000_000_052,
+	row := listRow{ID: "b9ka6hnv3nn1", Cluster: "payments", Line: "l0123456789a", Revision: 1_000_000_052,
 		Time:        now.Add(-time.Hour),
 		StoredBytes: 123_400_000, Encrypted: true, Stores: []string{"main", "offsite"}, VerifiedAt: &now, Current: true}
 	drilled := row
-	drilled.Drill = &drilledBy{Time: now.Add(-100 * time.Hour)}
+	drilled.Drill = &backup.DrillVerdict{Time: now.Add(-100 * time.Hour)}
 	marked := row
 	marked.DeleteAt = &now
 	saved := row
 	saved.SavedFor = "data for undoing restore-keys (1 key)"
-	for name, rows := range map[string][]listed{"drilled": {row, drilled}, "marked": {row, marked},
+	for name, rows := range map[string][]listRow{"drilled": {row, drilled}, "marked": {row, marked},
 		"both": {drilled, marked}, "saved": {drilled, saved}, "all": {drilled, marked, saved}} {
 		var out strings.Builder
 		a := &cli.App{Out: &out}
@@ -38,7 +39,7 @@ func TestListFits(t *testing.T) {
 	}
 
 	const want = "2 backups of payments in stores main and offsite, encrypted"
-	if got := commonFacts(&cli.App{}, []listed{row, row}); got != want {
+	if got := commonFacts(&cli.App{}, []listRow{row, row}); got != want {
 		t.Errorf("in common: %q, want %q", got, want)
 	}
 }
@@ -46,8 +47,8 @@ func TestListFits(t *testing.T) {
 // A restore and a safety copy need no action, so the table on a screen keeps its columns. A pipe gets their notes.
 func TestListAfterRestore(t *testing.T) {
 	now := time.Date(2026, 12, 18, 15, 10, 0, 0, time.UTC)
-	rows := []listed{
-		{ID: "b1", Line: "old", Revision: 6, Time: now.Add(-time.Hour), Drill: &drilledBy{Time: now, OK: true}},
+	rows := []listRow{
+		{ID: "b1", Line: "old", Revision: 6, Time: now.Add(-time.Hour), Drill: &backup.DrillVerdict{Time: now, OK: true}},
 		{ID: "b2", Line: "new", Revision: 1_000_000_009, Time: now, Current: true},
 		{ID: "b3", Line: "saved", Time: now, Imported: true, SavedFor: "data for undoing restore-keys (1 key)"},
 	}

@@ -2,7 +2,6 @@ package backups
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -10,9 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -48,76 +48,42 @@ ID is an id or a unique prefix of one, "latest" (the default), a revision, or a 
 }
 
 func runShow(ctx context.Context, env *wiring.Env, f showFlags, name, ref string) error {
-	t, err := env.TargetToRead(&f.from, name)
+	c, err := env.TargetToRead(&f.from, name)
 	switch {
 	case err != nil:
 		return err
-	case t.File != nil && ref != "latest":
+	case c.File != nil && ref != "latest":
 		return message.Usage("either %s or --from", ref)
-	case t.File != nil:
-		return showFile(ctx, t, f.sizes)
+	case c.File != nil && f.sizes:
+		return showSizes(ctx, env.App, c.Cluster, "")
+	case c.File != nil:
+		return showFile(ctx, env.App, c.Cluster)
+	case f.sizes:
+		return showSizes(ctx, env.App, c.Cluster, ref)
 	}
-	repo, err := t.Repository(ctx)
+
+	d, err := c.Describe(ctx, cluster.DescribeRequest{Backup: ref, Values: f.values})
 	if err != nil {
 		return err
-	}
-	finder, point, err := t.FindPointIn(ctx, repo, history.Request{At: ref, Whole: true})
-	if errors.Is(err, catalog.ErrNothingToRestore) && !errors.As(err, new(*message.Error)) {
-		return &message.Error{Err: err, Offer: message.Of(message.Run("list").Noting("shows the backups"))}
-	}
-	if err != nil {
-		return err
-	}
-	defer finder.Close()
-	snap := point.Backup
-	m, err := repo.Manifest(ctx, snap)
-	if err != nil {
-		return err
-	}
-	if f.sizes {
-		return showSizes(ctx, env.App, finder, point,
-			fmt.Sprintf("Backup %s of %s, %s old", m.ID, m.Cluster, cli.AgeOf(cli.Now(), m.Time)))
-	}
-	facts, factsErr := repo.Facts(ctx, snap, m)
-	if !f.values {
-		removeValues(facts)
-	}
-	if factsErr == nil {
-		m.Warnings, m.SealedWarnings, facts.Warnings = append(facts.Warnings, m.Warnings...), 0, nil
-	}
-	drill := drilled(snap)
-	if drill != nil && !drill.OK {
-		if drill.Why, err = repo.DrillFailure(ctx, snap.Drilled.Drill); err != nil {
-			env.PrintNote("warning: why its drill failed is not known: %v", err)
-		}
 	}
 	if env.JSON() {
 		out := struct {
 			catalog.Manifest
-			AgentFacts *catalog.Facts `json:"agent_facts,omitempty"`
-			Drill      *drilledBy     `json:"drill"`
-		}{Manifest: m, Drill: drill}
-		if factsErr == nil {
-			out.AgentFacts = &facts
+			AgentFacts *catalog.Facts       `json:"agent_facts,omitempty"`
+			Drill      *backup.DrillVerdict `json:"drill"`
+		}{Manifest: d.Manifest, Drill: d.Drill}
+		if d.FactsErr == nil {
+			out.AgentFacts = &d.Facts
 		}
 		return env.PrintJSON(out)
 	}
-	showManifest(env.App, snap, m, drill)
-	if factsErr != nil {
-		env.PrintNote("its clients and leased keys cannot be shown: %v", factsErr)
+	showManifest(env.App, d.Backup, d.Manifest, d.Drill)
+	if d.FactsErr != nil {
+		env.PrintNote("its clients and leased keys cannot be shown: %v", d.FactsErr)
 		return nil
 	}
-	showFacts(env.App, facts)
+	showFacts(env.App, d.Facts)
 	return nil
-}
-
-// removeValues removes the values of leased keys, because they can be tokens or other secrets.
-func removeValues(facts catalog.Facts) {
-	for _, group := range facts.Leased {
-		for i := range group.Owners {
-			group.Owners[i].Value = ""
-		}
-	}
 }
 
 func describeRevision(revision, compactRevision, keys int64, leases int) string {
@@ -128,7 +94,7 @@ func describeRevision(revision, compactRevision, keys int64, leases int) string 
 	return fmt.Sprintf("%d, %s, %s, %s", revision, compacted, catalog.Count(keys, "key"), catalog.Count(leases, "lease"))
 }
 
-func showManifest(a *cli.App, snap catalog.Snapshot, m catalog.Manifest, drill *drilledBy) {
+func showManifest(a *cli.App, snap catalog.Snapshot, m catalog.Manifest, drill *backup.DrillVerdict) {
 	line := func(name, format string, args ...any) {
 		message.SafeLinef(a.Out, "%-14s %s", name, strings.TrimSpace(fmt.Sprintf(format, args...)))
 	}

@@ -5,9 +5,9 @@ import (
 	"context"
 	"strings"
 
-	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -24,29 +24,24 @@ type shownFile struct {
 	Members         []catalog.Member `json:"members"`
 }
 
-// showFile checks the snapshot file of t, and prints what it contains.
-func showFile(ctx context.Context, t *wiring.Target, sizes bool) error {
-	finder, point, err := t.FindPoint(ctx, history.Request{Whole: true})
+// showFile prints what the snapshot file of a cluster contains.
+func showFile(ctx context.Context, a *cli.App, c *cluster.Cluster) error {
+	r, err := c.DescribeFile(ctx)
 	if err != nil {
 		return err
 	}
-	defer finder.Close()
-	if sizes {
-		return showSizes(ctx, t.App, finder, point, "File "+point.ID)
-	}
 
-	r := point.Report()
-	file := shownFile{File: point.ID, Revision: r.Revision, CompactRevision: max(0, r.CompactRevision), Keys: r.Keys,
+	file := shownFile{File: c.File.ID, Revision: r.Revision, CompactRevision: max(0, r.CompactRevision), Keys: r.Keys,
 		Leases: r.Leases, Bytes: r.Size, StorageVersion: r.StorageVersion, Members: []catalog.Member{}}
 	for _, m := range r.Members {
 		file.Members = append(file.Members,
 			catalog.Member{ID: etcd.HexID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs})
 	}
-	if t.JSON() {
-		return t.PrintJSON(file)
+	if a.JSON() {
+		return a.PrintJSON(file)
 	}
 
-	line := func(name, value string) { message.SafeLinef(t.Out, "%-14s %s", name, value) }
+	line := func(name, value string) { message.SafeLinef(a.Out, "%-14s %s", name, value) }
 	line("file", file.File+", "+catalog.Size(file.Bytes))
 	line("revision", describeRevision(file.Revision, file.CompactRevision, file.Keys, file.Leases))
 	line("etcd", cmp.Or(strings.TrimSuffix(file.StorageVersion, ".0"), "3.5 or older"))

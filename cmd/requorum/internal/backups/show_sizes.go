@@ -5,9 +5,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -20,19 +20,20 @@ type backupSizes struct {
 	dbfile.SizeReport
 }
 
-// showSizes downloads the database of a point, and prints what fills it after a title.
-func showSizes(ctx context.Context, a *cli.App, finder *history.Finder, point history.Point, title string) error {
-	file, err := finder.Open(ctx, point.Source)
+// showSizes prints what fills a backup, or the snapshot file of a cluster.
+func showSizes(ctx context.Context, a *cli.App, c *cluster.Cluster, ref string) error {
+	measured, err := c.Measure(ctx, ref)
 	if err != nil {
 		return err
 	}
-	db := point.Report()
-	report, err := dbfile.MeasureFile(ctx, file, db.CompactRevision)
-	if err != nil {
-		return fmt.Errorf("measure %s: %w", point.Source, err)
-	}
+	m, db, report := measured.Manifest, measured.Database, measured.Sizes
 	if a.JSON() {
-		return a.PrintJSON(backupSizes{Backup: point.Backup.ID, Revision: db.Revision, Bytes: db.Size, SizeReport: report})
+		return a.PrintJSON(backupSizes{Backup: m.ID, Revision: db.Revision, Bytes: db.Size, SizeReport: report})
+	}
+
+	title := fmt.Sprintf("Backup %s of %s, %s old", m.ID, m.Cluster, cli.AgeOf(cli.Now(), m.Time))
+	if c.File != nil {
+		title = "File " + c.File.ID
 	}
 	message.SafeLinef(a.Out, "%s: the database has %s.", title, catalog.Size(db.Size))
 	if report.History.Approximate {

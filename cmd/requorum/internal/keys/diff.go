@@ -13,6 +13,7 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/dbfile"
@@ -45,7 +46,8 @@ With --from, A and B are revisions of a snapshot file, and A can be left out.`,
 			if err != nil {
 				return err
 			}
-			return runDiff(cmd.Context(), env, from, args[0], keys, refs, values)
+			r := cluster.DiffRequest{Keys: keys, From: refs[0], To: strings.Join(refs[1:], "")}
+			return runDiff(cmd.Context(), env, from, args[0], r, values)
 		},
 	}
 	cmd.Flags().StringVar(&prefix, "prefix", "", "only keys that begin with KEY, or with `PREFIX`")
@@ -77,63 +79,26 @@ func splitDiffArgs(args []string, prefix string, isPrefix bool) (refs []string, 
 	return args[:len(args)-1], dbfile.OneKey(last), nil
 }
 
-func runDiff(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, name string, keys dbfile.KeyRange,
-	refs []string, values bool) error {
-	t, err := env.TargetToRead(&from, name)
+func runDiff(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, name string, r cluster.DiffRequest,
+	values bool) error {
+	c, err := env.TargetToRead(&from, name)
 	if err != nil {
 		return err
 	}
-	f, err := t.Finder(ctx)
+	d, err := c.Diff(ctx, r)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	points := make([]history.Point, len(refs))
-	for i, ref := range refs {
-		if points[i], err = t.Resolve(ctx, f, history.Request{At: ref}); err != nil {
-			return err
-		}
-	}
-	if len(points) == 1 {
-		return diffRunning(ctx, t, f, points[0], keys, values)
-	}
-	history.ShareSource(&points[0], &points[1])
-	var states [2]dbfile.State
-	for i, point := range points {
-		states[i].Revision = point.Revision
-		if states[i].File, err = f.Open(ctx, point.Source); err != nil {
-			return err
-		}
-	}
-	head := map[string]any{"from": noteSide(env.App, "from", points[0]), "to": noteSide(env.App, "to", points[1])}
-	return showDifferences(env.App, head, history.DiffFiles(ctx, states[0], states[1], keys), values)
-}
+	defer d.Close()
 
-// diffRunning prints the differences from a point to the running cluster.
-func diffRunning(ctx context.Context, t *wiring.Target, f *history.Finder, point history.Point,
-	keys dbfile.KeyRange, values bool) error {
-	client, err := t.Dial()
-	if err != nil {
-		return err
+	head := map[string]any{"from": noteSide(env.App, "from", d.From)}
+	if d.To != nil {
+		head["to"] = noteSide(env.App, "to", *d.To)
+	} else {
+		head["to"] = map[string]any{"revision": d.RunningRevision}
+		env.PrintNote("to:   revision %d, of the running cluster", d.RunningRevision)
 	}
-	defer client.Close()
-	if d := client.AskMajority(ctx); len(d.Outvoted) > 0 {
-		t.PrintNote("warning: the members have different data, and the majority is compared: %s", d.What)
-	} else if d.What != "" {
-		return fmt.Errorf("the members have different data, and no majority agrees: %s; see: %s", d.What,
-			t.Mention("check", t.Settings.Name))
-	}
-	revision, after, err := history.CurrentKeys(ctx, client, keys)
-	if err != nil {
-		return err
-	}
-	before, err := history.Keys(ctx, f, point, keys)
-	if err != nil {
-		return err
-	}
-	head := map[string]any{"from": noteSide(t.App, "from", point), "to": map[string]any{"revision": revision}}
-	t.PrintNote("to:   revision %d, of the running cluster", revision)
-	return showDifferences(t.App, head, history.DiffKeys(before, after), values)
+	return showDifferences(env.App, head, d.All, values)
 }
 
 // noteSide prints which point one side of the comparison is, and returns the same for JSON.

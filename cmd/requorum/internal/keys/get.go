@@ -5,17 +5,16 @@ package keys
 import (
 	"bufio"
 	"context"
-	"errors"
 	"iter"
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
 type getFlags struct {
@@ -61,43 +60,27 @@ func runGet(ctx context.Context, env *wiring.Env, f getFlags, name, key string) 
 	if key == "" && !f.prefix {
 		return message.Usage("KEY is empty: for all keys, add --prefix")
 	}
-	t, err := env.TargetToRead(&f.from, name)
+	c, err := env.TargetToRead(&f.from, name)
 	if err != nil {
 		return err
 	}
-	finder, err := t.Finder(ctx)
-	if err != nil {
-		return err
-	}
-	defer finder.Close()
 	selected := dbfile.OneKey(key)
 	if f.prefix {
 		selected = dbfile.WithPrefix(key)
 	}
-	point, err := t.Resolve(ctx, finder, history.Request{At: f.at})
-	if errors.Is(err, catalog.ErrNothingToRestore) {
-		if done, gapErr := getInGap(ctx, env.App, f, finder, nil, selected); done {
-			return gapErr
-		}
-	}
+	keys, err := c.Get(ctx, cluster.GetRequest{Keys: selected, At: f.at})
 	if err != nil {
 		return err
 	}
-	env.PrintNote("%s", point)
-	if done, err := getInGap(ctx, env.App, f, finder, &point, selected); done {
-		return err
-	}
-	keys, err := history.Keys(ctx, finder, point, selected)
-	if err != nil {
-		return err
-	}
+	defer keys.Close()
+
 	if env.JSON() {
-		return getJSON(env.App, f, getHead(point), keys)
+		return getJSON(env.App, f, getHead(keys), keys.All)
 	}
-	if count, err := printKeys(env.App, f, keys); err != nil || count > 0 {
+	if count, err := printKeys(env.App, f, notingUncertain(env.App, keys)); err != nil || count > 0 || keys.Compacted > 0 {
 		return err
 	}
-	last, err := finder.LastChangeOf(ctx, point, selected)
+	last, err := keys.LastChange(ctx)
 	if last.Deleted {
 		env.PrintNote("%s was deleted at revision %d; to see it before that, add --at %d", message.SafeLine(last.Key),
 			last.ModRevision, last.ModRevision-1)
@@ -107,49 +90,28 @@ func runGet(ctx context.Context, env *wiring.Env, f getFlags, name, key string) 
 	return err
 }
 
-// getInGap prints the keys at a revision that was compacted before the next backup, and notes which are not exact.
-// point is the last state before it, or nil. done is false if no later backup adds anything to this state.
-func getInGap(ctx context.Context, a *cli.App, f getFlags, finder *history.Finder, point *history.Point,
-	selected dbfile.KeyRange) (done bool, err error) {
-	revision, next, err := finder.After(ctx, f.at, point)
-	if revision == 0 {
-		return err != nil, err
-	}
-	a.PrintNote("revision %d is compacted: keys that did not change until revision %d are exact, from backup %s; "+
-		"keys that are in no backup are missing", revision, next.Revision, next.ID)
-	later, err := history.Keys(ctx, finder, next, selected)
-	var earlier iter.Seq2[history.Key, error] = func(func(history.Key, error) bool) {}
-	if err == nil && point != nil {
-		earlier, err = history.Keys(ctx, finder, *point, selected)
-	}
-	if err != nil {
-		return true, err
-	}
-	unknown := func(key string) { a.PrintNote("%s existed, but no backup has its value", message.SafeLine(key)) }
-	keys := func(yield func(history.Key, error) bool) {
-		for k, err := range history.KeysBetween(revision, earlier, later, unknown) {
-			if k.Uncertain && !a.JSON() {
+// notingUncertain yields the keys, and prints a note before each one that is not exact.
+func notingUncertain(a *cli.App, keys *cluster.PastKeys) iter.Seq2[history.Key, error] {
+	return func(yield func(history.Key, error) bool) {
+		for k, err := range keys.All {
+			if k.Uncertain {
 				a.PrintNote("%s is uncertain: this is its value at revision %d, from backup %s", message.SafeLine(k.Key),
-					point.Revision, point.ID)
+					keys.Earlier.Revision, keys.Earlier.ID)
 			}
 			if !yield(k, err) {
 				return
 			}
 		}
 	}
-	if a.JSON() {
-		head := getHead(next)
-		head["revision"], head["compacted"], head["exact"] = revision, true, false
-		return true, getJSON(a, f, head, keys)
-	}
-	_, err = printKeys(a, f, keys)
-	return true, err
 }
 
 // getHead returns the fields that precede the keys in JSON.
-func getHead(point history.Point) map[string]any {
-	head := wiring.PointJSON(point)
-	head["backup_time"] = point.Backup.Time
+func getHead(keys *cluster.PastKeys) map[string]any {
+	head := wiring.PointJSON(keys.Point)
+	head["backup_time"] = keys.Point.Backup.Time
+	if keys.Compacted > 0 {
+		head["revision"], head["compacted"], head["exact"] = keys.Compacted, true, false
+	}
 	return head
 }
 

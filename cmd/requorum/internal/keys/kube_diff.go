@@ -30,16 +30,16 @@ func newKubeDiffCommand(env *wiring.Env) *cobra.Command {
 }
 
 func (k *kubeCall) printDiff(ctx context.Context, at, to string) error {
-	from, err := k.pointAt(ctx, at)
+	from, err := k.reader.PointAt(ctx, at)
 	if err != nil {
 		return err
 	}
-	later, err := k.pointAt(ctx, to)
+	later, err := k.reader.PointAt(ctx, to)
 	if err != nil {
 		return err
 	}
 	history.ShareSource(&from, &later)
-	q, err := k.query(ctx, k.words, from, later)
+	q, err := k.reader.NewQuery(ctx, k.selector, from, later)
 	if err != nil {
 		return err
 	}

@@ -36,12 +36,12 @@ Objects that cannot be decrypted or decoded are named, and give exit code 3.`,
 }
 
 func (k *kubeCall) get(ctx context.Context, at string) error {
-	p, err := k.pointAt(ctx, at)
+	p, err := k.reader.PointAt(ctx, at)
 	if err != nil {
 		return err
 	}
 	k.PrintNote("%s", p)
-	q, err := k.query(ctx, k.words, p)
+	q, err := k.reader.NewQuery(ctx, k.selector, p)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (k *kubeCall) printNames(all iter.Seq[undelete.ObjectVersion], q undelete.Q
 		rows = nil
 	}
 	for _, row := range rows {
-		if k.allNamespaces {
+		if k.selector.AllNamespaces {
 			fmt.Fprintf(w, "%-*s  ", widths[0], row[0])
 		}
 		fmt.Fprintf(w, "%-*s  %-20s  %s\n", widths[1], row[1], row[2], row[3])
@@ -116,7 +116,7 @@ func (k *kubeCall) printObjects(all iter.Seq[undelete.ObjectVersion], q undelete
 		}
 		return nil
 	}
-	isOne := q.Name != "" && len(q.Kinds) == 1 && !k.allNamespaces
+	isOne := q.Name != "" && len(q.Kinds) == 1 && !k.selector.AllNamespaces
 	if k.JSON() && isOne {
 		return each(k.PrintJSON)
 	} else if k.JSON() {

@@ -8,13 +8,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/repair/undelete"
 )
 
 type kubeLogFlags struct {
-	LogFlags
-	all bool
+	period cluster.Period
+	all    bool
 }
 
 func newKubeLogCommand(env *wiring.Env) *cobra.Command {
@@ -27,20 +28,20 @@ func newKubeLogCommand(env *wiring.Env) *cobra.Command {
 happened between the two times that are shown. "deleting" is the beginning of a deletion.`,
 	}
 	k.define(env, cmd, func(ctx context.Context) error { return k.printLog(ctx, f) }, "CLUSTER")
-	cmd.Flags().StringVar(&f.since, "since", "1h", "`REVISION`, moment, duration, or ID of a backup")
-	cmd.Flags().StringVar(&f.until, "until", "", "`REVISION`, moment or ID of a backup (default now)")
+	cmd.Flags().StringVar(&f.period.Since, "since", "1h", "`REVISION`, moment, duration, or ID of a backup")
+	cmd.Flags().StringVar(&f.period.Until, "until", "", "`REVISION`, moment or ID of a backup (default now)")
 	cmd.Flags().BoolVar(&f.all, "all", false, "also events, leases, and changes of the status alone")
 	k.addSelectors(cmd)
 	return cmd
 }
 
 func (k *kubeCall) printLog(ctx context.Context, f kubeLogFlags) error {
-	k.allNamespaces = k.allNamespaces || k.namespace == ""
-	q, err := k.query(ctx, k.words)
+	k.selector.AllNamespaces = k.selector.AllNamespaces || k.selector.Namespace == ""
+	q, err := k.reader.NewQuery(ctx, k.selector)
 	if err != nil {
 		return err
 	}
-	parts, err := findParts(ctx, k.Target, k.reader.Finder, f.LogFlags)
+	parts, err := k.cluster.FindParts(ctx, k.reader.Finder, f.period)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
@@ -23,10 +24,10 @@ import (
 
 // LogFlags are the flags of log.
 type LogFlags struct {
-	from         wiring.SourceFlags
-	prefix       prefixFlag
-	since, until string
-	values       bool
+	from   wiring.SourceFlags
+	prefix prefixFlag
+	period cluster.Period
+	values bool
 }
 
 // prefixFlag is a switch: KEY is a prefix. --prefix=KEY names the prefix itself.
@@ -74,8 +75,8 @@ etcd stores no times: a change happened between the two times that are shown.
 	flags := cmd.Flags()
 	flags.Var(&f.prefix, "prefix", "all keys that begin with KEY")
 	flags.Lookup("prefix").NoOptDefVal = "true"
-	flags.StringVar(&f.since, "since", "", "`REVISION`, moment such as \"2h ago\", or ID of a backup")
-	flags.StringVar(&f.until, "until", "", "`REVISION`, moment or ID of a backup (default now)")
+	flags.StringVar(&f.period.Since, "since", "", "`REVISION`, moment such as \"2h ago\", or ID of a backup")
+	flags.StringVar(&f.period.Until, "until", "", "`REVISION`, moment or ID of a backup (default now)")
 	flags.BoolVar(&f.values, "values", false, "also print values")
 	f.from.AddCluster(cmd)
 	return cmd
@@ -119,39 +120,45 @@ func changedKeys(a *cli.App, prefix prefixFlag, args []string) (name string, key
 
 // RunLog prints the changes of keys in the cluster name.
 func RunLog(ctx context.Context, env *wiring.Env, f LogFlags, name string, keys dbfile.KeyRange) error {
-	t, err := env.TargetOr(&f.from, name)
+	c, err := env.TargetOr(&f.from, name)
 	if err != nil {
 		return err
 	}
-	finder, err := t.Finder(ctx)
+	log, err := c.OpenChanges(ctx, f.period)
 	if err != nil {
 		return err
 	}
-	defer finder.Close()
-	parts, err := findParts(ctx, t, finder, f)
-	if err != nil {
-		return err
-	}
-	hasEarlier := finder.HasEarlier(parts)
-	history.PreferRunning(parts)
-	for _, part := range parts {
-		if !part.IsGap() && t.IsDetailed() {
-			t.PrintNote("revisions %d to %d, from %s", part.First, part.Last, part.Source)
+	defer log.Close()
+
+	for _, part := range log.Parts {
+		if !part.IsGap() && env.IsDetailed() {
+			env.PrintNote("revisions %d to %d, from %s", part.First, part.Last, part.Source)
 		}
 	}
-	if f.since == "" && hasEarlier {
-		t.PrintNote("for earlier changes, begin at revision 1: requorum %s --since 1", message.QuoteCommand(env.Args...))
+	if f.period.Since == "" && log.HasEarlier {
+		env.PrintNote("for earlier changes, begin at revision 1: requorum %s --since 1", message.QuoteCommand(env.Args...))
 	}
-	if env.JSON() {
-		return streamJSON(env.App, map[string]any{"gaps": gapsOf(parts)}, "changes", func(add func(any) error) error {
-			return eachChange(ctx, finder, parts, keys, f.values, func(c keyChange) error { return add(c.json()) })
+	eachRow := func(do func(changeRow) error) error {
+		return log.Each(ctx, keys, func(change cluster.KeyChange) (err error) {
+			row := changeRow{KeyChange: change}
+			if f.values && !change.Deleted {
+				if row.value, err = change.Value(); err != nil {
+					return err
+				}
+			}
+			return do(row)
 		})
 	}
-	warnOfGaps(t.App, parts)
-	w, times := bufio.NewWriter(env.Out), newTimeColumn(t.App)
+	if env.JSON() {
+		return streamJSON(env.App, map[string]any{"gaps": gapsOf(log.Parts)}, "changes", func(add func(any) error) error {
+			return eachRow(func(row changeRow) error { return add(row.json()) })
+		})
+	}
+
+	warnOfGaps(env.App, log.Parts)
+	w, times := bufio.NewWriter(env.Out), newTimeColumn(env.App)
 	fmt.Fprintf(w, changeColumns, "REVISION", times.header(), "CHANGE", "BYTES", "KEY")
-	printRow := func(c keyChange) error { return c.print(w, times) }
-	if err := eachChange(ctx, finder, parts, keys, f.values, printRow); err != nil {
+	if err := eachRow(func(row changeRow) error { return row.print(w, times) }); err != nil {
 		return err
 	}
 	return w.Flush()
@@ -184,74 +191,30 @@ func warnOfGaps(a *cli.App, parts []history.Part) {
 	}
 }
 
-// findParts returns the parts of the history between --since and --until.
-func findParts(ctx context.Context, t *wiring.Target, finder *history.Finder, f LogFlags) ([]history.Part, error) {
-	var first, last int64
-	err := finder.Focus(ctx, f.since, f.until)
-	if f.since != "" && err == nil {
-		first, err = finder.FirstChange(ctx, f.since)
-	}
-	if f.until != "" && err == nil {
-		last, err = finder.LastChange(ctx, f.until)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if last > 0 && first > last {
-		return nil, message.Usage("--since %s is after --until %s", f.since, f.until)
-	}
-	parts, err := finder.Parts(ctx, first, last)
-	return parts, t.AddOtherClusters(ctx, err)
-}
-
 const changeColumns = "%-10v  %s  %-6s  %8v  %s\n"
 
-// keyChange is a put or a deletion, which happened between two times. They are zero if unknown.
-type keyChange struct {
-	dbfile.Version
-	after, before time.Time
-	value         []byte // nil if it is not wanted
+// A changeRow is a change in the output of log.
+type changeRow struct {
+	cluster.KeyChange
+	value []byte // nil if it is not wanted
 }
 
-// eachChange calls do for every change of the keys, with its value if values is true.
-func eachChange(ctx context.Context, f *history.Finder, parts []history.Part, keys dbfile.KeyRange, values bool,
-	do func(keyChange) error) error {
-	for _, part := range parts {
-		for k, err := range history.Changes(ctx, f, part, keys) {
-			if err != nil {
-				return err
-			}
-			c := keyChange{Version: k.Version}
-			c.after, c.before = part.Written(k.ModRevision)
-			if values && !k.Deleted {
-				if c.value, err = k.Value(); err != nil {
-					return err
-				}
-			}
-			if err := do(c); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (c keyChange) kind() string {
-	if c.Deleted {
+func (r changeRow) kind() string {
+	if r.Deleted {
 		return "delete"
 	}
 	return "put"
 }
 
-func (c keyChange) print(w io.Writer, times *timeColumn) error {
-	size := fmt.Sprint(c.ValueSize)
-	if c.Deleted {
+func (r changeRow) print(w io.Writer, times *timeColumn) error {
+	size := fmt.Sprint(r.ValueSize)
+	if r.Deleted {
 		size = "-"
 	}
-	_, err := fmt.Fprintf(w, changeColumns, c.ModRevision, times.next(c.after, c.before), c.kind(), size,
-		message.SafeLine(c.Key))
-	if err == nil && c.value != nil {
-		_, err = io.WriteString(w, indent(string(c.value)))
+	_, err := fmt.Fprintf(w, changeColumns, r.ModRevision, times.next(r.After, r.Before), r.kind(), size,
+		message.SafeLine(r.Key.Key))
+	if err == nil && r.value != nil {
+		_, err = io.WriteString(w, indent(string(r.value)))
 	}
 	return err
 }
@@ -262,21 +225,21 @@ func indent(value string) string {
 	return "    " + strings.ReplaceAll(text, "\n", "\n    ") + "\n"
 }
 
-func (c keyChange) json() any {
+func (r changeRow) json() any {
 	out := struct {
 		Change string     `json:"change"` // put or delete
 		After  *time.Time `json:"after,omitempty"`
 		Before *time.Time `json:"before,omitempty"`
 		keyJSON
-	}{Change: c.kind(), keyJSON: newKeyJSON(c.Version)}
-	if !c.after.IsZero() {
-		out.After = &c.after
+	}{Change: r.kind(), keyJSON: newKeyJSON(r.Version)}
+	if !r.After.IsZero() {
+		out.After = &r.After
 	}
-	if !c.before.IsZero() {
-		out.Before = &c.before
+	if !r.Before.IsZero() {
+		out.Before = &r.Before
 	}
-	if c.value != nil {
-		out.setValue(c.value)
+	if r.value != nil {
+		out.setValue(r.value)
 	}
 	return out
 }

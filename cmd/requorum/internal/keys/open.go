@@ -3,16 +3,10 @@ package keys
 import (
 	"context"
 	"fmt"
-	"io"
-	"math"
-	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/embedded"
 	"github.com/requorum/requorum/internal/history"
 )
 
@@ -35,64 +29,21 @@ runs this command can connect. The copy has no leases and no authentication, and
 }
 
 func runOpen(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, name, at string) error {
-	t, err := env.TargetOr(&from, name)
+	c, err := env.TargetOr(&from, name)
 	if err != nil {
 		return err
 	}
-	finder, point, err := t.FindPoint(ctx, history.Request{At: at})
-	if err != nil {
+	return c.ServeState(ctx, at, func(point history.Point, endpoint string) (err error) {
+		if env.JSON() {
+			out := wiring.PointJSON(point)
+			out["endpoint"] = endpoint
+			err = env.PrintJSON(out)
+		} else {
+			_, err = fmt.Fprintf(env.Out, "etcdctl --endpoints %s get --prefix \"\" --keys-only\n", endpoint)
+		}
+		if err == nil {
+			env.PrintNote("It runs until Ctrl-C.")
+		}
 		return err
-	}
-	defer finder.Close()
-	db, err := finder.Open(ctx, point.Source)
-	if err != nil {
-		return err
-	}
-	spool, err := filepath.Abs(string(t.Config.SpoolDir))
-	if err != nil {
-		return err
-	}
-	dir, remove, err := dbfile.NewTrialDir(spool)
-	if err != nil {
-		return err
-	}
-	defer remove()
-	data := filepath.Join(dir, "data")
-	if err := dbfile.StagePast(ctx, data, io.NewSectionReader(db, 0, math.MaxInt64), point.Revision); err != nil {
-		return err
-	}
-	finder.Close()
-	open, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer open.Close()
-	socket, err := embedded.SocketPath(open, socketName)
-	if err != nil {
-		return err
-	}
-	server, err := embedded.StartOnSocket(ctx, data, dir, socketName, nil)
-	if err != nil {
-		return err
-	}
-	defer server.Kill()
-	if env.JSON() {
-		out := wiring.PointJSON(point)
-		out["endpoint"] = "unix://" + socket
-		err = env.PrintJSON(out)
-	} else {
-		_, err = fmt.Fprintf(env.Out, "etcdctl --endpoints unix://%s get --prefix \"\" --keys-only\n", socket)
-	}
-	if err != nil {
-		return err
-	}
-	env.PrintNote("It runs until Ctrl-C.")
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-server.Done():
-		return server.Err()
-	}
+	})
 }
-
-const socketName = "etcd.sock"

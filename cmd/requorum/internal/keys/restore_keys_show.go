@@ -1,59 +1,54 @@
 package keys
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"slices"
 	"strconv"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/repair/undelete"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// This file has what restore-keys prints before it asks.
-
-// show prints the steps, where their values come from, and what the plan cannot put back.
-func (r *keysRun) show(ctx context.Context, plan undelete.KeysPlan, d writeDecision) error {
+// ShowProposal prints the steps, where their values come from, and what the plan cannot put back.
+func (t keysTerminal) ShowProposal(p *undelete.KeysProposal) error {
+	plan, writes := p.KeysPlan, p.Writes()
 	if plan.Deletion != nil && plan.Deletion.Missing > 0 {
-		r.target.PrintNote("found %s", undelete.DescribeDeletion(*plan.Deletion))
+		t.PrintNote("found %s", undelete.DescribeDeletion(*plan.Deletion))
 	}
-	if !r.flags.namesState() && (r.flags.all || len(r.flags.Prefixes) > 0) {
-		r.target.PrintNote("comparing with %s", plan.Point)
+	if !t.request.NamesState() && (t.request.All || len(t.request.Prefixes) > 0) {
+		t.PrintNote("comparing with %s", plan.Point)
 	}
 	for _, k := range plan.Named {
-		if slices.ContainsFunc(d.writes, func(s undelete.KeyStep) bool { return s.Key() == k.Now.Key }) {
-			r.noteLastValue(k)
+		if slices.ContainsFunc(writes, func(s undelete.KeyStep) bool { return s.Key() == k.Now.Key }) {
+			t.noteLastValue(k)
 		}
 	}
 
-	if err := showSteps(r.target.App, plan.Steps, d.action); err != nil {
+	if err := showSteps(t.App, plan.Steps, p.Action); err != nil {
 		return err
 	}
-	step, isOnlyWrite := r.onlyPut(d)
-	if replacesValue := isOnlyWrite && step.After != nil; replacesValue && d.action != writeAtOnce {
-		r.noteValues(step, d.action)
+	step, isOnlyWrite := t.onlyPut(p)
+	if replacesValue := isOnlyWrite && step.After != nil; replacesValue && p.Action != undelete.WriteAtOnce {
+		t.noteValues(step, p.Action)
 	}
 
 	for _, name := range plan.Unknown {
-		if err := r.noteUnknown(ctx, plan, name); err != nil {
-			return err
-		}
+		t.noteUnknown(p, name)
 	}
-	r.offerLongerSearch(plan)
-	if d.action == nothingToWrite {
-		r.noteNothing(plan)
+	t.offerLongerSearch(plan)
+	if p.Action == undelete.NothingToWrite {
+		t.noteNothing(plan)
 	}
 	return nil
 }
 
 // noteLastValue prints which value a key gets that was named without a state.
-func (r *keysRun) noteLastValue(k undelete.NamedKey) {
-	t, key := r.target, history.ShowKey(k.Now.Key)
+func (t keysTerminal) noteLastValue(k undelete.NamedKey) {
+	key := history.ShowKey(k.Now.Key)
 
 	origin := "from the backups"
 	if k.Last.Note != "" {
@@ -73,9 +68,8 @@ func (r *keysRun) noteLastValue(k undelete.NamedKey) {
 }
 
 // noteNothing prints that nothing is written, and how to continue if the only key is not as asked for.
-func (r *keysRun) noteNothing(plan undelete.KeysPlan) {
-	t := r.target
-	isLeft := r.flags.onlyKey() != "" && len(plan.Steps) == 1 && !plan.Steps[0].IsOwned && r.flags.undo == ""
+func (t keysTerminal) noteNothing(plan undelete.KeysPlan) {
+	isLeft := t.request.OnlyKey() != "" && len(plan.Steps) == 1 && !plan.Steps[0].IsOwned && t.request.Undo == ""
 	isGuess := !plan.Point.Exact() || len(plan.Named) == 1 && !plan.Named[0].Last.IsFinal
 
 	switch {
@@ -87,47 +81,48 @@ func (r *keysRun) noteNothing(plan undelete.KeysPlan) {
 			fmt.Fprintf(t.Err, "  %s\n", t.Repeat(flags, "plan", "dry-run"))
 		}
 	case isLeft:
-		t.PrintNote("nothing to write. To find another state for --at: %s", r.spellValues(r.flags.onlyKey()))
+		t.PrintNote("nothing to write. To find another state for --at: %s", t.spellValues(t.request.OnlyKey()))
 	default:
 		t.PrintNote("nothing to write")
 	}
 }
 
 // spellLog returns the command that shows the changes of the cluster.
-func (r *keysRun) spellLog() string {
-	return r.target.Spell(message.Run("log", r.target.Settings.Name).Command)
+func (t keysTerminal) spellLog() string {
+	return t.Spell(message.Run("log", t.cluster.Settings.Name).Command)
 }
 
 // spellValues returns the command that shows the values which a key has had.
-func (r *keysRun) spellValues(key string, flags ...message.Flag) string {
-	log := message.Run("log", r.target.Settings.Name, key).With(message.Switch("--values")).With(flags...)
-	return r.target.Spell(log.Command)
+func (t keysTerminal) spellValues(key string, flags ...message.Flag) string {
+	log := message.Run("log", t.cluster.Settings.Name, key).With(message.Switch("--values")).With(flags...)
+	return t.Spell(log.Command)
 }
 
 // onlyPut returns the step of a call that names one key, and gives it a past value.
-func (r *keysRun) onlyPut(d writeDecision) (_ undelete.KeyStep, found bool) {
-	if r.flags.onlyKey() == "" || len(d.writes) != 1 {
+func (t keysTerminal) onlyPut(p *undelete.KeysProposal) (_ undelete.KeyStep, found bool) {
+	writes := p.Writes()
+	if t.request.OnlyKey() == "" || len(writes) != 1 {
 		return undelete.KeyStep{}, false
 	}
-	step := d.writes[0]
+	step := writes[0]
 	return step, step.Before != nil
 }
 
 // offerValues returns what the question offers to show, and the function that prints it. show can be nil.
-func (r *keysRun) offerValues(d writeDecision) (what string, show func() error) {
-	step, isOnlyWrite := r.onlyPut(d)
+func (t keysTerminal) offerValues(p *undelete.KeysProposal) (what string, show func() error) {
+	step, isOnlyWrite := t.onlyPut(p)
 	if !isOnlyWrite {
 		return "", nil
 	}
 
-	show = func() error { return showValues(r.target.Err, step) }
+	show = func() error { return showValues(t.Err, step) }
 	if step.After == nil {
 		return "the value", show
 	}
 	return "both values", show
 }
 
-// showValues prints the past value of a key, and its present one if it has any, for a person who has asked for them.
+// showValues prints the past value of a key, and its present one if it has any, for a user who has asked for them.
 // Of long values, it prints the part in which they first differ.
 func showValues(w io.Writer, s undelete.KeyStep) error {
 	past, err := s.Before.Value()
@@ -169,48 +164,40 @@ func quoteAround(value []byte, offset int) string {
 }
 
 // noteValues describes both values of an overwritten key. It does not print them, because they can be secrets.
-func (r *keysRun) noteValues(s undelete.KeyStep, action writeAction) {
+func (t keysTerminal) noteValues(s undelete.KeyStep, action undelete.WriteAction) {
 	describe := func(k *history.Key) string {
 		return fmt.Sprintf("%s, written at revision %d", catalog.Count(int(k.ValueSize), "byte"), k.ModRevision)
 	}
-	r.target.PrintNote("  value now:         %s", describe(s.After))
-	r.target.PrintNote("  value to restore:  %s", describe(s.Before))
+	t.PrintNote("  value now:         %s", describe(s.After))
+	t.PrintNote("  value to restore:  %s", describe(s.Before))
 
-	if action == showOnly { // otherwise the question offers them
+	if action == undelete.ShowOnly { // otherwise the question offers them
 		since := message.Flag{Name: "--since", Value: strconv.FormatInt(s.Before.ModRevision, 10)}
-		r.target.PrintNote("  to see both:       %s", r.spellValues(s.Key(), since))
+		t.PrintNote("  to see both:       %s", t.spellValues(s.Key(), since))
 	}
 }
 
 // noteUnknown prints why a key or a prefix has no past value. Its name may be mistyped.
-func (r *keysRun) noteUnknown(ctx context.Context, plan undelete.KeysPlan, name string) error {
-	t, shown := r.target, history.ShowKey(name)
-	if !slices.Contains(r.flags.keys, name) {
-		t.PrintNote("that state has no key that begins with %q. To find another state for --at: %s", name, r.spellLog())
-		return nil
-	}
-	if slices.ContainsFunc(plan.Named, func(k undelete.NamedKey) bool { return k.Now.Key == name && k.Exists() }) {
+func (t keysTerminal) noteUnknown(p *undelete.KeysProposal, name string) {
+	switch shown := history.ShowKey(name); {
+	case !slices.Contains(t.request.Keys, name):
+		t.PrintNote("that state has no key that begins with %q. To find another state for --at: %s", name, t.spellLog())
+	case p.NamedKeyExists(name):
 		t.PrintNote("no other value of %s is known from just before its last change. To find a state for --at: %s",
-			shown, r.spellValues(name))
-		return nil
-	}
-
-	first, err := r.findFirstKey(ctx, plan.Point, name)
-	switch {
-	case err != nil:
-		return err
-	case first != "":
+			shown, t.spellValues(name))
+	case p.MeantAsPrefix[name]:
 		t.PrintNote("no key %s was found; for the keys that begin with it, give --prefix", shown)
 	default:
-		t.PrintNote("no key %s was found; is it spelled right? This shows the changes: %s", shown, r.spellLog())
-		r.offerEarlierLines(name)
+		t.PrintNote("no key %s was found; is it spelled right? This shows the changes: %s", shown, t.spellLog())
+		if p.FollowsRestore {
+			t.offerEarlierLines(name)
+		}
 	}
-	return nil
 }
 
 // offerLongerSearch prints how to continue each search that has given up before the first backup.
-func (r *keysRun) offerLongerSearch(plan undelete.KeysPlan) {
-	t, since := r.target, message.Flag{Name: "--since", Value: "1"}
+func (t keysTerminal) offerLongerSearch(plan undelete.KeysPlan) {
+	since := message.Flag{Name: "--since", Value: "1"}
 	offer := func(what string, end int64, log message.Choice) {
 		t.PrintNote("backups before revision %d were not searched for %s. To find an earlier state for --at: %s", end, what,
 			t.Spell(log.With(since).Command))
@@ -218,44 +205,28 @@ func (r *keysRun) offerLongerSearch(plan undelete.KeysPlan) {
 
 	for _, k := range plan.Named {
 		if k.SearchEnd > 0 {
-			offer(history.ShowKey(k.Now.Key), k.SearchEnd, message.Run("log", t.Settings.Name, k.Now.Key))
+			offer(history.ShowKey(k.Now.Key), k.SearchEnd, message.Run("log", t.cluster.Settings.Name, k.Now.Key))
 		}
 	}
 	if plan.SearchEnd > 0 {
-		offer("a deletion", plan.SearchEnd, message.Run("log", t.Settings.Name))
+		offer("a deletion", plan.SearchEnd, message.Run("log", t.cluster.Settings.Name))
 	}
 }
 
 // offerEarlierLines prints how to find a key that was deleted before a restore, because the search ends there.
-func (r *keysRun) offerEarlierLines(key string) {
-	if current, _ := catalog.Current(r.finder.Lines); current.Parent == "" {
-		return
-	}
-
-	log := message.Run("log", r.target.Settings.Name, key).With(message.Flag{Name: "--since", Value: "1"})
-	r.target.PrintNote("if it was deleted before the last restore, this shows when: %s", r.target.Spell(log.Command))
-}
-
-// findFirstKey returns the first key of a state that has a prefix, or "".
-func (r *keysRun) findFirstKey(ctx context.Context, point history.Point, prefix string) (string, error) {
-	keys, err := history.Keys(ctx, r.finder, point, dbfile.WithPrefix(prefix))
-	if err != nil {
-		return "", err
-	}
-	for k, err := range keys {
-		return k.Key, err
-	}
-	return "", nil
+func (t keysTerminal) offerEarlierLines(key string) {
+	log := message.Run("log", t.cluster.Settings.Name, key).With(message.Flag{Name: "--since", Value: "1"})
+	t.PrintNote("if it was deleted before the last restore, this shows when: %s", t.Spell(log.Command))
 }
 
 // showSteps shows the steps, unless only a program reads them.
-func showSteps(a *cli.App, steps []undelete.KeyStep, action writeAction) error {
+func showSteps(a *cli.App, steps []undelete.KeyStep, action undelete.WriteAction) error {
 	switch {
 	case !a.JSON() && a.IsRemedy && !a.IsDetailed():
 		return showFewSteps(a.Out, steps)
 	case !a.JSON():
 		return undelete.ShowKeySteps(a.Out, steps)
-	case action == writeIfConfirmed: // stdout gets the same as JSON at the end
+	case action == undelete.WriteIfConfirmed: // stdout gets the same as JSON at the end
 		return undelete.ShowKeySteps(a.Err, steps)
 	}
 	return nil

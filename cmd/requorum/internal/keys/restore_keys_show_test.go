@@ -36,7 +36,7 @@ func TestRemedyNamesItsWrites(t *testing.T) {
 	last.After = last.Before
 
 	var out strings.Builder
-	if err := showSteps(&cli.App{Out: &out, IsRemedy: true}, steps, writeIfConfirmed); err != nil {
+	if err := showSteps(&cli.App{Out: &out, IsRemedy: true}, steps, undelete.WriteIfConfirmed); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"create     /app/0\n", "2 more keys", "overwrite  " + last.Key()} {

@@ -15,7 +15,6 @@ import (
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/cluster"
-	"github.com/requorum/requorum/cmd/requorum/internal/backups"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/restore"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
@@ -189,13 +188,18 @@ func servedCluster(ctx context.Context, t *wiring.Target, moments *momentLog) (s
 			return restore.DefragScheduled(ctx, t, log, repo)
 		},
 		Agents: t.AllAgents, Drill: service.DrillWork(t.Cluster), LastDrill: service.LastDrillOf(t.Cluster, repo),
-		ExpireOptions: func(repo *repository.Repository) backup.ExpireOptions { return backups.ExpireOptions(t, repo) },
-		Observed:      func(o diagnosis.Survey) { moments.observed(name, o, time.Now()) },
+		Expire: func(ctx context.Context, log *slog.Logger, run string) (backup.Expiry, error) {
+			return t.WithLog(log).ApplyRetention(ctx, repo.Logging(log), run)
+		},
+		Verify: func(ctx context.Context, log *slog.Logger, repo *repository.Repository, snap catalog.Snapshot) (
+			backup.Verification, error) {
+			return t.WithLog(log).VerifyBackup(ctx, repo, snap, &progress.StageLog{Log: log.With("backup", snap.ID)})
+		},
+		Observed: func(o diagnosis.Survey) { moments.observed(name, o, time.Now()) },
 		Take: func(ctx context.Context, log *slog.Logger, run string) (backup.Result, error) {
-			f := cluster.TakeFlags{Held: true, ID: run,
+			f := cluster.BackupRequest{Held: true, ID: run,
 				Moments: func(clusterID string) catalog.Moments { return moments.of(name, clusterID) }}
 			return t.WithLog(log).Take(ctx, repo.Logging(log), f, &progress.StageLog{Log: log})
 		},
-		Rows: func(snaps []catalog.Snapshot) any { return backups.BackupRows(name, snaps) },
 	}, nil
 }

@@ -36,7 +36,7 @@ func serveByFlags(ctx context.Context, env *wiring.Env, f serveFlags, name strin
 	}
 
 	var owner backup.RetentionOwner
-	repo, writer, err := awaitStores(ctx, t, name, &owner)
+	repo, writer, err := awaitStores(ctx, t, &owner)
 	if ctx.Err() != nil {
 		return nil // serve was stopped while it waited
 	} else if err != nil {
@@ -79,11 +79,11 @@ func serveByFlags(ctx context.Context, env *wiring.Env, f serveFlags, name strin
 
 // awaitStores is [openStores] until the stores respond, because serve can start before the network or the server of its
 // bucket. Only the stores know the name of the cluster and its encryption, so nothing can be queued meanwhile.
-func awaitStores(ctx context.Context, t *wiring.Target, name string, owner *backup.RetentionOwner) (
+func awaitStores(ctx context.Context, t *wiring.Target, owner *backup.RetentionOwner) (
 	repo, writer *repository.Repository, err error,
 ) {
 	for wait := time.Second; ; wait = min(2*wait, 30*time.Second) {
-		if repo, writer, err = openStores(ctx, t, name, owner); !isOutage(err) {
+		if repo, writer, err = openStores(ctx, t, owner); !isOutage(err) {
 			return repo, writer, err
 		}
 		t.Log().Warn("waiting for the store", "error", err)
@@ -95,7 +95,7 @@ func awaitStores(ctx context.Context, t *wiring.Target, name string, owner *back
 
 // openStores returns the repository of the cluster, also with the recipients of new backups. One store that responds is
 // enough, because each job asks the others again.
-func openStores(ctx context.Context, t *wiring.Target, name string, owner *backup.RetentionOwner) (
+func openStores(ctx context.Context, t *wiring.Target, owner *backup.RetentionOwner) (
 	repo, writer *repository.Repository, err error,
 ) {
 	if repo, err = t.Repository(ctx); err != nil {
@@ -106,7 +106,7 @@ func openStores(ctx context.Context, t *wiring.Target, name string, owner *backu
 		return nil, nil, err
 	}
 
-	if err := t.RequireWriterName(ctx, name); err != nil {
+	if err := t.OfferNames(t.RequireName(ctx)); err != nil {
 		return nil, nil, err
 	}
 	err = t.RefuseUnlessAdopted(ctx, repo, owner)

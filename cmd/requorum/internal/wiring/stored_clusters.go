@@ -2,6 +2,7 @@ package wiring
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -77,15 +78,11 @@ func listStored(cmd *cobra.Command) ([]string, error) {
 	return cluster.FindPaths(cmd.Context(), stores)
 }
 
-// RequireWriterName refuses a writer by flags that has no name, unless it can take its usual one. name is the argument
-// of the command.
-func (t *Target) RequireWriterName(ctx context.Context, name string) error {
-	if !t.IsByFlags() || name != "" || t.Flags.Changed("path") {
-		return nil
-	}
-	stored, err := t.ListWriterChoices(ctx)
-	if len(stored) > 0 {
-		return RefuseNameless(t.Env, stored)
+// OfferNames replaces a [cluster.NamelessError] with the refusal that offers the running command with each name. It
+// returns other errors as they are.
+func (env *Env) OfferNames(err error) error {
+	if nameless, ok := errors.AsType[*cluster.NamelessError](err); ok {
+		return RefuseNameless(env, nameless.Stored)
 	}
 	return err
 }
