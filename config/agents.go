@@ -141,11 +141,11 @@ func (c *Cluster) KubernetesPrefixes() (prefixes []string) {
 	return prefixes
 }
 
-func (k *checker) agents(key string, cl *Cluster) {
+func (ch *checker) agents(key string, cl *Cluster) {
 	names := make([]string, len(cl.Agents))
 	for i, a := range cl.Agents {
 		at := setting.Item(key + ".agents")(i)
-		checkKind[AgentSettings](k, at, a, "an agent", "; a second agent gets its own - line")
+		checkKind[AgentSettings](ch, at, a, "an agent", "; a second agent gets its own - line")
 		settings := a.Settings()
 		if settings == nil {
 			continue
@@ -159,12 +159,12 @@ func (k *checker) agents(key string, cl *Cluster) {
 				continue
 			}
 			where := key + ".keep_leased"
-			if k.Written(where) {
+			if ch.Written(where) {
 				where = setting.Item(where)(j)
 			}
-			k.Add(where, "it would keep the registrations of "+at+" ("+owned+") as ghosts",
+			ch.Add(where, "it would keep the registrations of "+at+" ("+owned+") as ghosts",
 				"keep_leased is for leased data that is no registration; write narrower prefixes")
 		}
 	}
-	k.Distinct(names, setting.Item(key+".agents"), "the agent")
+	ch.Distinct(names, setting.Item(key+".agents"), "the agent")
 }

@@ -30,9 +30,9 @@ func fullNames(list []Recipient) []string {
 // CheckFiles reads what the configuration names on this machine (TLS files, files of secrets, identities) and reports
 // what is wrong. [Load] does not, because an expired certificate must not stop a command that does not need it.
 func (c *Config) CheckFiles(now time.Time) Problems {
-	k := newChecker(c)
+	ch := newChecker(c)
 	for _, cl := range c.Sorted() {
-		s := k.In("clusters." + cl.Name)
+		s := ch.In("clusters." + cl.Name)
 		s.AccessFiles(cl.Access, now)
 		for i, a := range cl.Agents {
 			kind, _ := setKind[AgentSettings](a)
@@ -51,23 +51,23 @@ func (c *Config) CheckFiles(now time.Time) Problems {
 	}
 	for _, name := range sortedKeys(c.Stores) {
 		kind, _ := setKind[storeSettings](*c.Stores[name])
-		checkFiles(kind.settings, k.In("stores."+name+"."+kind.key), now)
+		checkFiles(kind.settings, ch.In("stores."+name+"."+kind.key), now)
 	}
 	if c.Election != nil {
-		k.In("election").AccessFiles(c.Election.Access, now)
+		ch.In("election").AccessFiles(c.Election.Access, now)
 	}
 	if c.Serve.TLS != nil {
 		_, err := c.Serve.TLSConfig(func() time.Time { return now })
-		k.AddError("serve.tls", err)
+		ch.AddError("serve.tls", err)
 	}
 	if bearer := c.Serve.Bearer(); bearer != nil {
 		_, err := bearer()
-		k.AddError("serve.token_file", err)
+		ch.AddError("serve.token_file", err)
 	}
-	k.notifyFiles()
-	k.problems = slices.DeleteFunc(k.problems, func(p Problem) bool { return c.isAwaited(p.Key) })
-	k.problems.Sort()
-	return k.problems
+	ch.notifyFiles()
+	ch.problems = slices.DeleteFunc(ch.problems, func(p Problem) bool { return c.isAwaited(p.Key) })
+	ch.problems.Sort()
+	return ch.problems
 }
 
 // checkFiles reads the files of settings that name any.

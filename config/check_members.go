@@ -9,9 +9,9 @@ import (
 	"github.com/requorum/requorum/restore/hostapi"
 )
 
-func (k *checker) members(key string, members []Member) {
-	k.reportEmpty(key, len(members))
-	hostapi.CheckMembers(k.Section, key, Restored(members))
+func (ch *checker) members(key string, members []Member) {
+	ch.reportEmpty(key, len(members))
+	hostapi.CheckMembers(ch.Section, key, Restored(members))
 }
 
 // Restored returns members as package restore has them.

@@ -43,25 +43,25 @@ const (
 // RefuseDefaultSchedules returns [Problems] if the default backups of serve would shorten a retention. serve cannot see
 // whether cron takes backups, and hourly ones would turn the last 30 days into the last 30 hours.
 func (c *Config) RefuseDefaultSchedules() error {
-	k := newChecker(c)
+	ch := newChecker(c)
 	for _, cl := range c.Sorted() {
 		countsBackups := cl.Retention != nil && (cl.Retention.Last > 0 || cl.Retention.Hourly > 0)
 		if countsBackups && cl.hasDefaultSchedules && !cl.IsOutOfReach() {
-			k.Add("clusters."+cl.Name+".retention",
+			ch.Add("clusters."+cl.Name+".retention",
 				"without schedules, serve would add hourly backups, and under last or hourly they displace older ones",
 				"add `schedules: {"+snapshotsByServe+"}` to let serve take the backups, or `schedules: {"+
 					snapshotsByOthers+"}` if cron takes them")
 		}
 	}
-	return k.problems.err()
+	return ch.problems.err()
 }
 
 // warnWithoutSnapshot warns of schedules that end the default backups as a side effect. An empty mapping is meant to
 // switch them off, and one with expire belongs to a service that only deletes.
-func (k *checker) warnWithoutSnapshot(key string, cl *Cluster) {
-	hasKeys := k.hasFaultyKeys(key)
-	if hasKeys && !k.Written(key+".snapshot") && !k.Written(key+".expire") && !cl.IsOutOfReach() {
-		k.Warn(key, "there is no snapshot, so serve takes no scheduled backups",
+func (ch *checker) warnWithoutSnapshot(key string, cl *Cluster) {
+	hasKeys := ch.hasFaultyKeys(key)
+	if hasKeys && !ch.Written(key+".snapshot") && !ch.Written(key+".expire") && !cl.IsOutOfReach() {
+		ch.Warn(key, "there is no snapshot, so serve takes no scheduled backups",
 			"add `"+snapshotsByServe+"`, or `"+snapshotsByOthers+"` if something else takes them")
 	}
 }

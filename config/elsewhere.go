@@ -77,9 +77,9 @@ func loadMembers(file string, lookup func(string) (string, bool)) ([]Member, err
 		Members []Member `yaml:"members" required:"true"`
 	}
 	r.decode(root, &list)
-	k := newChecker(&Config{File: file, at: r.at, bad: r.bad})
-	k.members("members", list.Members)
-	problems := append(r.problems, k.problems...)
+	ch := newChecker(&Config{File: file, at: r.at, bad: r.bad})
+	ch.members("members", list.Members)
+	problems := append(r.problems, ch.problems...)
 	problems.Sort()
 	return list.Members, problems.err()
 }

@@ -39,7 +39,7 @@ type Flags struct {
 	Keep      []string // keys of the retention with their values, such as hourly=48; empty keeps all backups
 }
 
-// FoundCluster is the name of a cluster that init or repair has found on a machine, unless the person gives one.
+// FoundCluster is the name of a cluster that init or repair has found on a machine, unless the operator gives one.
 const FoundCluster = "etcd"
 
 // DefaultCluster is the name of a cluster that flags describe, unless they give one.

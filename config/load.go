@@ -84,11 +84,11 @@ func (c *Config) warnInline(f *os.File) {
 	if err != nil || info.Mode().Perm()&0o004 == 0 {
 		return
 	}
-	s := stored{withText: true}
+	s := storedConfig{withText: true}
 	s.written(c.source, reflect.TypeFor[Config](), "", func(string) bool { return true })
-	k := newChecker(c)
+	ch := newChecker(c)
 	for _, key := range s.Missing {
-		k.Warn(key, "a secret is in a file that everyone on this machine may read",
+		ch.Warn(key, "a secret is in a file that everyone on this machine may read",
 			message.QuoteCommand("chmod", "600", c.File)+", or move the secret into a file of its own")
 	}
 	c.Warnings.Sort()

@@ -20,8 +20,8 @@ import (
 	"github.com/requorum/requorum/internal/setting"
 )
 
-// stored is the form of a configuration in manifests: as written in the file, without secrets.
-type stored struct {
+// storedConfig is the form of a configuration in manifests: as written in the file, without secrets.
+type storedConfig struct {
 	Config  map[string]any `json:"config"`
 	Missing []string       `json:"missing,omitempty"` // keys of the secrets left out
 	// Sealed is the same with its commands, templates and prefixes of keys, encrypted like a backup.
@@ -43,11 +43,11 @@ func (c *Config) Sanitized(cluster string, implied ...age.Recipient) (json.RawMe
 		return nil, fmt.Errorf("configuration of cluster %s for its manifest: there is no such cluster", quote(cluster))
 	}
 	isEncrypted := len(cl.Recipients)+len(implied) > 0
-	s := stored{hidesKeys: isEncrypted}
+	s := storedConfig{hidesKeys: isEncrypted}
 	s.fill(c, cluster)
 	var err error
 	if s.hasText && isEncrypted {
-		whole := stored{withText: true}
+		whole := storedConfig{withText: true}
 		whole.fill(c, cluster)
 		if s.Sealed, err = whole.encode(); err == nil {
 			s.Sealed, err = cl.sealTo(s.Sealed, implied)
@@ -62,7 +62,7 @@ func (c *Config) Sanitized(cluster string, implied ...age.Recipient) (json.RawMe
 
 // Digest returns the sha256 of the configuration of a cluster, without secrets, commands and templates.
 func (c *Config) Digest(cluster string) (string, error) {
-	var s stored
+	var s storedConfig
 	var text []byte
 	var err error
 	if c.Clusters[cluster] != nil && c.File != CommandLine {
@@ -73,7 +73,7 @@ func (c *Config) Digest(cluster string) (string, error) {
 }
 
 // fill takes a cluster, its stores and the common settings from a configuration.
-func (s *stored) fill(c *Config, cluster string) {
+func (s *storedConfig) fill(c *Config, cluster string) {
 	keep := func(key string) bool {
 		parent, name, _ := strings.Cut(key, ".")
 		switch parent {
@@ -89,7 +89,7 @@ func (s *stored) fill(c *Config, cluster string) {
 	s.Config, _ = s.written(c.source, reflect.TypeFor[Config](), "", keep).(map[string]any)
 }
 
-func (s *stored) encode() ([]byte, error) {
+func (s *storedConfig) encode() ([]byte, error) {
 	slices.Sort(s.Missing)
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
@@ -111,7 +111,7 @@ func (c *Config) AddStores(raw json.RawMessage, cluster string) (json.RawMessage
 		Stores   map[string]any            `json:"stores"`
 	}
 	var found struct{ Config parts }
-	var kept stored
+	var kept storedConfig
 	var into struct{ Config parts }
 	for _, err := range []error{json.Unmarshal(own, &found), json.Unmarshal(raw, &kept), json.Unmarshal(raw, &into)} {
 		if err != nil {
@@ -141,7 +141,7 @@ func (c *Config) AddStores(raw json.RawMessage, cluster string) (json.RawMessage
 }
 
 // written converts a node to plain values. It returns nil for values that are left out.
-func (s *stored) written(n *yaml.Node, t reflect.Type, key string, keep func(string) bool) any {
+func (s *storedConfig) written(n *yaml.Node, t reflect.Type, key string, keep func(string) bool) any {
 	for n.Kind == yaml.AliasNode {
 		n = n.Alias
 	}
@@ -219,7 +219,7 @@ func typeOfKey(t reflect.Type, name string) reflect.Type {
 func FromManifest(raw json.RawMessage) (file []byte, missing []string, err error) {
 	dec := json.NewDecoder(bytes.NewReader(raw))
 	dec.UseNumber()
-	var s stored
+	var s storedConfig
 	if err := dec.Decode(&s); err != nil {
 		return nil, nil, fmt.Errorf("the configuration in the manifest: %w", err)
 	}
@@ -229,7 +229,7 @@ func FromManifest(raw json.RawMessage) (file []byte, missing []string, err error
 	if len(s.Config) == 0 {
 		return nil, nil, errors.New("the manifest holds no configuration: it was made without one, or by import")
 	}
-	w := recovery{missing: s.Missing}
+	w := recoveryWriter{missing: s.Missing}
 	root := w.node(s.Config, reflect.TypeFor[Config](), "")
 	root.HeadComment = w.head()
 	var b bytes.Buffer
@@ -244,8 +244,8 @@ func FromManifest(raw json.RawMessage) (file []byte, missing []string, err error
 	return b.Bytes(), s.Missing, nil
 }
 
-// recovery builds the recovered file, and collects which secrets, files and variables it needs.
-type recovery struct {
+// A recoveryWriter builds the recovered file, and collects which secrets, files and variables it needs.
+type recoveryWriter struct {
 	missing, commands, addresses, stored []string
 	files, variables                     []dependency
 }
@@ -255,7 +255,7 @@ type dependency struct{ name, key string }
 
 func (d dependency) String() string { return d.name + " (" + d.key + ")" }
 
-func (w *recovery) node(v any, t reflect.Type, key string) *yaml.Node {
+func (w *recoveryWriter) node(v any, t reflect.Type, key string) *yaml.Node {
 	for t != nil && t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
@@ -336,7 +336,7 @@ func ordered(m map[string]any, t reflect.Type) []string {
 }
 
 // markSecret adds a comment for each missing secret of this mapping.
-func (w *recovery) markSecret(n *yaml.Node, key string) {
+func (w *recoveryWriter) markSecret(n *yaml.Node, key string) {
 	var lines []string
 	for _, m := range w.missing {
 		if parentKey(m) == key {
@@ -358,7 +358,7 @@ func MarkSigned(file []byte) []byte {
 }
 
 // head returns the comment at the top of the file.
-func (w *recovery) head() string {
+func (w *recoveryWriter) head() string {
 	lines := []string{message.RecoveredMark + " from the manifest of a backup. " + untrusted}
 	for _, part := range []struct {
 		title string

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Needs returns, for a person, what a restore of the cluster needs on a new machine besides the store and the key of
-// the backups. Files that the backups contain are left out.
+// Needs returns, for the operator, what a restore of the cluster needs on a new machine besides the store and the key
+// of the backups. Files that the backups contain are left out.
 func (c *Cluster) Needs() []string {
 	var needs []string
 	if c.Distribution == "" { // else it makes new TLS files

@@ -119,41 +119,41 @@ func choose[T ~string](to *T, text, what string, words ...string) error {
 	return nil
 }
 
-func (k *checker) notify() {
-	for i, r := range k.Notify.To {
+func (ch *checker) notify() {
+	for i, r := range ch.Notify.To {
 		key := setting.Item("notify.to")(i)
 		kinds := 0
 		for _, kind := range []string{"webhook", "slack", "email"} {
-			if k.Written(key + "." + kind) {
+			if ch.Written(key + "." + kind) {
 				kinds++
 			}
 		}
-		if kinds > 1 || kinds == 0 && !k.hasProblemIn(key) {
-			k.Add(key, "a receiver is of exactly one kind", "write webhook, slack or email")
+		if kinds > 1 || kinds == 0 && !ch.hasProblemIn(key) {
+			ch.Add(key, "a receiver is of exactly one kind", "write webhook, slack or email")
 		}
-		k.Distinct(r.Clusters, setting.Item(key+".clusters"), "the cluster")
+		ch.Distinct(r.Clusters, setting.Item(key+".clusters"), "the cluster")
 		for j, name := range r.Clusters {
-			if k.Clusters[name] == nil && name != "" {
-				k.Warn(setting.Item(key+".clusters")(j), "there is no cluster "+quote(name),
-					"defined are "+join(sortedKeys(k.Clusters)))
+			if ch.Clusters[name] == nil && name != "" {
+				ch.Warn(setting.Item(key+".clusters")(j), "there is no cluster "+quote(name),
+					"defined are "+join(sortedKeys(ch.Clusters)))
 			}
 		}
 		if r.Webhook != nil {
-			k.secretURL(key+".webhook", r.Webhook.SecretURL)
-			k.In(key+".webhook").OneSecret("token", r.Webhook.TokenFile)
+			ch.secretURL(key+".webhook", r.Webhook.SecretURL)
+			ch.In(key+".webhook").OneSecret("token", r.Webhook.TokenFile)
 		}
 		if r.Slack != nil {
-			k.secretURL(key+".slack", *r.Slack)
+			ch.secretURL(key+".slack", *r.Slack)
 		}
 		if r.Email != nil {
-			k.email(key+".email", *r.Email)
+			ch.email(key+".email", *r.Email)
 		}
 	}
 }
 
 // hasProblemIn reports whether a mapping, or a key in it, has a problem.
-func (k *checker) hasProblemIn(key string) bool {
-	for bad := range k.bad {
+func (ch *checker) hasProblemIn(key string) bool {
+	for bad := range ch.bad {
 		if bad == key || strings.HasPrefix(bad, key+".") {
 			return true
 		}
@@ -161,14 +161,14 @@ func (k *checker) hasProblemIn(key string) bool {
 	return false
 }
 
-func (k *checker) secretURL(key string, s SecretURL) {
-	k.In(key).OneSecret("url", s.URLFile)
-	if !k.Written(key+".url") && !k.Written(key+".url_file") && !k.hasProblemIn(key) {
-		k.Add(key, "there is no URL", "write url_file, the file that holds it")
+func (ch *checker) secretURL(key string, s SecretURL) {
+	ch.In(key).OneSecret("url", s.URLFile)
+	if !ch.Written(key+".url") && !ch.Written(key+".url_file") && !ch.hasProblemIn(key) {
+		ch.Add(key, "there is no URL", "write url_file, the file that holds it")
 	}
 	if !s.URL.IsZero() {
 		if err := checkSecretURL(s.URL.Reveal()); err != nil {
-			k.Add(key+".url", err.Error(), "write it like https://…")
+			ch.Add(key+".url", err.Error(), "write it like https://…")
 		}
 	}
 }
@@ -182,19 +182,19 @@ func checkSecretURL(text string) error {
 	return nil
 }
 
-func (k *checker) email(key string, e Email) {
-	k.In(key).OneSecret("password", e.PasswordFile)
-	k.Distinct(e.To, setting.Item(key+".to"), "the address")
-	k.reportEmpty(key+".to", len(e.To))
-	password := k.Written(key+".password") || k.Written(key+".password_file")
+func (ch *checker) email(key string, e Email) {
+	ch.In(key).OneSecret("password", e.PasswordFile)
+	ch.Distinct(e.To, setting.Item(key+".to"), "the address")
+	ch.reportEmpty(key+".to", len(e.To))
+	password := ch.Written(key+".password") || ch.Written(key+".password_file")
 	switch {
-	case k.Written(key+".username") && !password:
-		k.Add(key+".username", "there is a username and no password", "add password_file")
-	case password && !k.Written(key+".username"):
-		k.Add(key, "there is a password and no username", "add username")
+	case ch.Written(key+".username") && !password:
+		ch.Add(key+".username", "there is a username and no password", "add password_file")
+	case password && !ch.Written(key+".username"):
+		ch.Add(key, "there is a password and no username", "add username")
 	}
 	if e.CA != "" && e.Security == "plain" {
-		k.Add(key+".ca", "with security: plain no certificate is checked", "use starttls or tls, or remove ca")
+		ch.Add(key+".ca", "with security: plain no certificate is checked", "use starttls or tls, or remove ca")
 	}
 	for i, a := range append([]string{e.From}, e.To...) {
 		at := key + ".from"
@@ -202,13 +202,13 @@ func (k *checker) email(key string, e Email) {
 			at = setting.Item(key + ".to")(i - 1)
 		}
 		if a != "" && !strings.Contains(a, "@") {
-			k.Add(at, quote(a)+" is no mail address", "write it like ops@example.com, or Ops <ops@example.com>")
+			ch.Add(at, quote(a)+" is no mail address", "write it like ops@example.com, or Ops <ops@example.com>")
 		}
 	}
 }
 
 // notifyFiles reads the secrets that notifications need.
-func (k *checker) notifyFiles() {
+func (ch *checker) notifyFiles() {
 	address := func(key string, s SecretURL) {
 		if s.URLFile == "" {
 			return
@@ -217,27 +217,27 @@ func (k *checker) notifyFiles() {
 		if err == nil {
 			err = checkSecretURL(text)
 		}
-		k.AddError(key+".url_file", err)
+		ch.AddError(key+".url_file", err)
 	}
-	for _, cl := range k.Sorted() {
+	for _, cl := range ch.Sorted() {
 		if cl.Heartbeat != nil {
 			address("clusters."+cl.Name+".heartbeat", *cl.Heartbeat)
 		}
 	}
-	for i, r := range k.Notify.To {
+	for i, r := range ch.Notify.To {
 		key := setting.Item("notify.to")(i)
 		switch {
 		case r.Webhook != nil:
 			address(key+".webhook", r.Webhook.SecretURL)
 			if r.Webhook.TokenFile != "" {
 				_, err := r.Webhook.Bearer()()
-				k.AddError(key+".webhook.token_file", err)
+				ch.AddError(key+".webhook.token_file", err)
 			}
 		case r.Slack != nil:
 			address(key+".slack", *r.Slack)
 		case r.Email != nil && r.Email.PasswordFile != "":
 			_, err := r.Email.ReadPassword()
-			k.AddError(key+".email.password_file", err)
+			ch.AddError(key+".email.password_file", err)
 		}
 	}
 }

@@ -74,26 +74,26 @@ func NewReceivers(cfg *Config, host string, before Receivers) (Receivers, error)
 	return now, nil
 }
 
-// configured is a receiver with its key in the configuration.
-type configured struct {
+// A keyedReceiver is a receiver with its key in the configuration.
+type keyedReceiver struct {
 	Receiver
 	key string
 }
 
 // perAddress returns one receiver for each address of an e-mail. A mail server may refuse one of them: the others get
 // each message once, and the refusal is reported and tried again like that of any receiver.
-func perAddress(to []Receiver) (all []configured) {
+func perAddress(to []Receiver) (all []keyedReceiver) {
 	for i, r := range to {
 		key := fmt.Sprintf("notify.to[%d]", i)
 		if r.Email == nil || len(r.Email.To) < 2 {
-			all = append(all, configured{r, key})
+			all = append(all, keyedReceiver{r, key})
 			continue
 		}
 		for _, address := range r.Email.To {
 			email := *r.Email
 			email.To = []string{address}
 			r.Email = &email
-			all = append(all, configured{r, key})
+			all = append(all, keyedReceiver{r, key})
 		}
 	}
 	return all

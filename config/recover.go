@@ -9,7 +9,7 @@ import (
 
 // Amend calls edit with the keys at the top and those of each cluster in raw, a configuration from a manifest.
 func Amend(raw json.RawMessage, edit func(top, cluster map[string]any)) (json.RawMessage, error) {
-	var s stored
+	var s storedConfig
 	if err := json.Unmarshal(raw, &s); err != nil {
 		return nil, fmt.Errorf("the configuration in the manifest: %w", err)
 	}
@@ -25,7 +25,7 @@ func Amend(raw json.RawMessage, edit func(top, cluster map[string]any)) (json.Ra
 // UnplacedStores returns the names of the stores in raw whose place depends on a variable that lookup does not find.
 // With the variable, such a store could be the same as one that [Config.AddStores] adds.
 func UnplacedStores(raw json.RawMessage, lookup func(string) (string, bool)) (names []string, err error) {
-	var s stored
+	var s storedConfig
 	if err := json.Unmarshal(raw, &s); err != nil {
 		return nil, fmt.Errorf("the configuration in the manifest: %w", err)
 	}
@@ -45,7 +45,7 @@ func UnplacedStores(raw json.RawMessage, lookup func(string) (string, bool)) (na
 
 // DropStores removes the stores with these names from raw, a configuration from a manifest.
 func DropStores(raw json.RawMessage, names ...string) (json.RawMessage, error) {
-	var s stored
+	var s storedConfig
 	if err := json.Unmarshal(raw, &s); err != nil {
 		return nil, fmt.Errorf("the configuration in the manifest: %w", err)
 	}

@@ -17,12 +17,12 @@ import (
 // IsRecovered reports whether a text is a result of [FromManifest].
 func IsRecovered(file []byte) bool { return bytes.HasPrefix(file, []byte(message.RecoveredMark)) }
 
-// IsUntrusted reports whether neither a signature nor a person has confirmed a result of [FromManifest].
+// IsUntrusted reports whether neither a signature nor the operator has confirmed a result of [FromManifest].
 func IsUntrusted(file []byte) bool {
 	return IsRecovered(file) && bytes.Contains(file, []byte(untrusted))
 }
 
-// MarkConfirmed returns a result of [FromManifest] with the head for a file that a person has read.
+// MarkConfirmed returns a result of [FromManifest] with the head for a file that the operator has read.
 func MarkConfirmed(file []byte) []byte {
 	return bytes.Replace(file, []byte(untrusted), []byte("A person has confirmed it."), 1)
 }

@@ -15,7 +15,7 @@ import (
 
 // A Recovery adapts the configuration from a manifest to a new machine, which lacks files, secrets and variables.
 type Recovery struct {
-	stored
+	storedConfig
 	problems  Problems // of the configuration on this machine
 	aside     map[string]any
 	receivers int // how many there were, if some are set aside
@@ -26,7 +26,7 @@ type Recovery struct {
 // NewRecovery begins to adapt raw, whose text has these problems.
 func NewRecovery(raw json.RawMessage, problems Problems) (*Recovery, error) {
 	r := &Recovery{problems: problems, aside: map[string]any{}}
-	if err := json.Unmarshal(raw, &r.stored); err != nil {
+	if err := json.Unmarshal(raw, &r.storedConfig); err != nil {
 		return nil, fmt.Errorf("the configuration in the manifest: %w", err)
 	}
 	return r, nil

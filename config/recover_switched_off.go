@@ -17,7 +17,7 @@ const (
 )
 
 // SwitchedOff returns what a recovery has switched off for a cluster, and what is still off: alerts, a heartbeat and
-// stores. A person gives a setting up by deleting it from the comment.
+// stores. The operator gives a setting up by deleting it from the comment.
 func (c *Config) SwitchedOff(cl *Cluster) []string {
 	text, _ := disk.ReadFile(c.File) // flags are no file
 	return c.findSwitchedOff(cl, string(text))
@@ -35,7 +35,7 @@ func (c *Config) findSwitchedOff(cl *Cluster, file string) (off []string) {
 	}
 
 	var aside map[string]any
-	if yaml.Unmarshal([]byte(uncommented.String()), &aside) != nil { // a person has taken a part out
+	if yaml.Unmarshal([]byte(uncommented.String()), &aside) != nil { // the operator has taken a part out
 		return nil
 	}
 

@@ -55,7 +55,7 @@ func (c *Cluster) sealTo(data []byte, implied []age.Recipient) ([]byte, error) {
 
 // Unseal returns a configuration from a manifest with what is encrypted in it.
 func Unseal(raw json.RawMessage, ids []age.Identity) (json.RawMessage, error) {
-	var s stored
+	var s storedConfig
 	if json.Unmarshal(raw, &s) != nil || s.Sealed == nil || len(ids) == 0 {
 		return raw, nil //nolint:nilerr // FromManifest reports it
 	}

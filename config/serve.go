@@ -85,42 +85,42 @@ func (s Serve) TLSConfig(now func() time.Time) (*tls.Config, error) {
 	return c, nil
 }
 
-func (k *checker) serve() {
-	s := k.Serve
-	if !k.Wrong("serve.listen") {
+func (ch *checker) serve() {
+	s := ch.Serve
+	if !ch.Wrong("serve.listen") {
 		if err := s.Guard(s.Listen); err != nil {
-			k.Add("serve.listen", err.Error(), "")
+			ch.Add("serve.listen", err.Error(), "")
 		}
 	}
-	k.In("serve").OneSecret("token", s.TokenFile)
+	ch.In("serve").OneSecret("token", s.TokenFile)
 	if s.TLS != nil {
-		k.Private("serve.tls.key", s.TLS.Key)
+		ch.Private("serve.tls.key", s.TLS.Key)
 	}
-	k.atLeastOne("serve.runs_at_once", s.RunsAtOnce)
-	k.Positive("serve.grace", s.Grace)
-	if d := time.Duration(s.Watch); d < time.Second && !k.Wrong("serve.watch") {
-		k.Add("serve.watch", "observing a cluster more often than each second would be a load of its own",
+	ch.atLeastOne("serve.runs_at_once", s.RunsAtOnce)
+	ch.Positive("serve.grace", s.Grace)
+	if d := time.Duration(s.Watch); d < time.Second && !ch.Wrong("serve.watch") {
+		ch.Add("serve.watch", "observing a cluster more often than each second would be a load of its own",
 			"write 1s or more; the default is 15s")
 	}
 }
 
-func (k *checker) atLeastOne(key string, n int) {
-	if n < 1 && k.Written(key) && !k.Wrong(key) {
-		k.Add(key, "it must be at least 1", "write 1 or more")
+func (ch *checker) atLeastOne(key string, n int) {
+	if n < 1 && ch.Written(key) && !ch.Wrong(key) {
+		ch.Add(key, "it must be at least 1", "write 1 or more")
 	}
 }
 
-func (k *checker) election(e Election) {
-	k.connection("election", e.Connection)
-	if len(e.Endpoints) == 0 && !k.Wrong("election") && !k.Wrong("election.endpoints") {
-		k.Add("election.endpoints", "there is no endpoint",
+func (ch *checker) election(e Election) {
+	ch.connection("election", e.Connection)
+	if len(e.Endpoints) == 0 && !ch.Wrong("election") && !ch.Wrong("election.endpoints") {
+		ch.Add("election.endpoints", "there is no endpoint",
 			"list the client URLs of the etcd that several replicas of serve share")
 	}
-	if d := time.Duration(e.Lease); (d < schedules.MinLease || d%time.Second != 0) && !k.Wrong("election.lease") {
-		k.Add("election.lease", "etcd leases last whole seconds, and 2s at least",
+	if d := time.Duration(e.Lease); (d < schedules.MinLease || d%time.Second != 0) && !ch.Wrong("election.lease") {
+		ch.Add("election.lease", "etcd leases last whole seconds, and 2s at least",
 			"write such as 15s: how long a replica that is gone holds its clusters")
 	}
 	if strings.HasSuffix(e.Prefix, "/") {
-		k.Add("election.prefix", "it ends with a /", "leave the / at its end out")
+		ch.Add("election.prefix", "it ends with a /", "leave the / at its end out")
 	}
 }

@@ -51,17 +51,17 @@ func (c *Cluster) WithPods(ctx context.Context) (*Cluster, error) {
 	return &with, nil
 }
 
-func (k *checker) statefulSet(key string, cl *Cluster) {
+func (ch *checker) statefulSet(key string, cl *Cluster) {
 	if cl.StatefulSet == nil {
 		return
 	}
 	if set := cl.StatefulSet; set.Name != "" && (set.Open().Namespace == "" || set.Open().Name == "") {
-		k.Add(key+".statefulset.name", quote(set.Name)+" has no namespace or no name", "write NAMESPACE/NAME")
+		ch.Add(key+".statefulset.name", quote(set.Name)+" has no namespace or no name", "write NAMESPACE/NAME")
 	}
 	for other, count := range map[string]int{"members": len(cl.Members), "files": len(cl.Files),
 		"files_from": len(cl.FilesFrom), "control_plane": len(cl.ControlPlane)} {
 		if count > 0 {
-			k.Add(key+"."+other, "a StatefulSet has no other hosts than its pods", "remove this key, or statefulset")
+			ch.Add(key+"."+other, "a StatefulSet has no other hosts than its pods", "remove this key, or statefulset")
 		}
 	}
 }

@@ -15,13 +15,13 @@ import (
 	"github.com/requorum/requorum/storage"
 )
 
-// The code in access*.go finds out whether the service can share a directory with root. It tries the operations of a
-// backup and a restore as both, because modes do not show what groups, access lists and the server of a mount allow.
-
 // squashAdvice is for a server that takes root for another user.
 const squashAdvice = "an NFS export needs the option no_root_squash, or all_squash with the service's user as anonuid"
 
 // A ServiceUser is the account of the service. Only root can call its methods.
+//
+// Its methods find out whether it can share a directory with root. They try the operations of a backup and a restore as
+// both, because modes do not show what groups, access lists and the server of a mount allow.
 type ServiceUser struct {
 	Name       string
 	Credential *syscall.Credential // with all groups
@@ -46,11 +46,11 @@ func (u ServiceUser) Create(ctx context.Context, d sharedDir) error {
 	}
 
 	// The user goes first, because a server may let no one change an owner.
-	if u.run(ctx, request{Dir: d, Step: stepCreate}) == nil {
+	if u.run(ctx, accessRequest{Dir: d, Step: stepCreate}) == nil {
 		return nil
 	}
 
-	err = request{Dir: d, Step: stepCreate}.perform(ctx)
+	err = accessRequest{Dir: d, Step: stepCreate}.perform(ctx)
 	if errors.Is(err, storage.ErrNoBucket) {
 		return nil
 	}
@@ -72,8 +72,8 @@ func (u ServiceUser) Create(ctx context.Context, d sharedDir) error {
 // Try returns why the user cannot take backups in a directory, or why one of the user and root cannot read what the
 // other has written. It leaves nothing behind. The text of the error calls the user "it".
 func (u ServiceUser) Try(ctx context.Context, d sharedDir) error {
-	err := u.run(ctx, request{Dir: d, Step: stepBackUp})
-	if refusal, ok := errors.AsType[*failure](err); ok && refusal.IsDenied {
+	err := u.run(ctx, accessRequest{Dir: d, Step: stepBackUp})
+	if refusal, ok := errors.AsType[*accessError](err); ok && refusal.IsDenied {
 		return fmt.Errorf("it cannot write to %s (%w): %s", d.Path, err, message.QuoteCommand("chown", "-R", u.Name+":",
 			d.Path))
 	}
@@ -82,16 +82,16 @@ func (u ServiceUser) Try(ctx context.Context, d sharedDir) error {
 	}
 
 	scratch := sharedDir{Path: filepath.Join(d.Path, ".probe-"+rand.Text())}
-	defer func() { _ = u.run(context.WithoutCancel(ctx), request{Dir: scratch, Step: stepRemove}) }() // it is hidden
-	if err := u.run(ctx, request{Dir: scratch, Step: stepWrite}); err != nil {
+	defer func() { _ = u.run(context.WithoutCancel(ctx), accessRequest{Dir: scratch, Step: stepRemove}) }() // it is hidden
+	if err := u.run(ctx, accessRequest{Dir: scratch, Step: stepWrite}); err != nil {
 		return fmt.Errorf("it cannot use %s: %w", d.Path, err)
 	}
 
 	// A restore by root reads backups, and writes records that the service reads.
-	if err := (request{Dir: scratch, Step: stepAnswer}).perform(ctx); err != nil {
+	if err := (accessRequest{Dir: scratch, Step: stepAnswer}).perform(ctx); err != nil {
 		return fmt.Errorf("root could not restore its backups from %s: %w", d.Path, err)
 	}
-	if err := u.run(ctx, request{Dir: scratch, Step: stepRead}); err != nil {
+	if err := u.run(ctx, accessRequest{Dir: scratch, Step: stepRead}); err != nil {
 		return fmt.Errorf("it cannot read what root writes to %s: %w (%s)", d.Path, err, squashAdvice)
 	}
 	return nil

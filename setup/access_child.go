@@ -15,26 +15,26 @@ import (
 // childVariable has the request of a child process.
 const childVariable = "REQUORUM_TRY_ACCESS"
 
-// A failure is the error of a step in a child process.
-type failure struct {
+// An accessError is the error of a step in a child process.
+type accessError struct {
 	Text     string
 	IsDenied bool
 }
 
-func (f *failure) Error() string { return f.Text }
+func (e *accessError) Error() string { return e.Text }
 
 // RunAccessChild must be called at the beginning of main. In a child process it takes a step and reports true, and main
 // must then return.
 func RunAccessChild() (isChild bool) {
-	var r request
+	var r accessRequest
 	if json.Unmarshal([]byte(os.Getenv(childVariable)), &r) != nil {
 		return false
 	}
 
-	var reply *failure
+	var reply *accessError
 	if err := r.perform(context.Background()); err != nil {
 		isReadOnly := errors.Is(err, syscall.EROFS) // no other owner would help
-		reply = &failure{Text: err.Error(), IsDenied: errors.Is(err, storage.ErrDenied) && !isReadOnly}
+		reply = &accessError{Text: err.Error(), IsDenied: errors.Is(err, storage.ErrDenied) && !isReadOnly}
 		if described, ok := errors.AsType[*storage.Error](err); ok && reply.IsDenied {
 			reply.Text = described.Err.Error() // the parent has better advice
 		}
@@ -46,7 +46,7 @@ func RunAccessChild() (isChild bool) {
 
 // run takes a step as the user, in a child process. It waits only for the reply, because a process that has met a hung
 // mount may be unable to end.
-func (u ServiceUser) run(ctx context.Context, r request) error {
+func (u ServiceUser) run(ctx context.Context, r accessRequest) error {
 	encoded, err := json.Marshal(r)
 	if err != nil {
 		return err
@@ -65,7 +65,7 @@ func (u ServiceUser) run(ctx context.Context, r request) error {
 	defer func() { go func() { _ = cmd.Wait() }() }()
 	defer context.AfterFunc(ctx, func() { _ = output.Close() })()
 
-	var reply *failure
+	var reply *accessError
 	err = json.NewDecoder(output).Decode(&reply)
 	switch {
 	case ctx.Err() != nil:

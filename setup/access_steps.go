@@ -14,12 +14,12 @@ import (
 	"github.com/requorum/requorum/storage/file"
 )
 
-// A step is what one of the two accounts does in a directory.
-type step int
+// An accessStep is what one of the two accounts does in a directory.
+type accessStep int
 
 const (
-	stepCreate step = iota // create the directory
-	stepBackUp             // write as a backup does, and read what the cluster has there
+	stepCreate accessStep = iota // create the directory
+	stepBackUp                   // write as a backup does, and read what the cluster has there
 
 	// These work in a scratch directory, in this order.
 	stepWrite  // the user writes an object
@@ -30,13 +30,14 @@ const (
 
 const usersKey, rootsKey = "user/object", "root/object"
 
-type request struct {
+// An accessRequest is a step in a directory.
+type accessRequest struct {
 	Dir  sharedDir
-	Step step
+	Step accessStep
 }
 
 // perform takes the step as the user of this process. Every wait has a limit.
-func (r request) perform(ctx context.Context) error {
+func (r accessRequest) perform(ctx context.Context) error {
 	s, err := file.New(file.Options{Dir: r.Dir.Path, Mounted: r.Dir.Mounted})
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ func (d Draft) AddTo(file []byte, cfg *config.Config) ([]byte, error) {
 	edit := config.NewEdit(file, d.Cluster)
 	var names []string
 	for _, url := range d.Stores {
-		name := FindStore(cfg, slices.Sorted(maps.Keys(cfg.Stores)), url)
+		name := findStore(cfg, slices.Sorted(maps.Keys(cfg.Stores)), url)
 		if name == "" {
 			for i := 1; name == "" || cfg.Stores[name] != nil || slices.Contains(names, name); i++ {
 				name = storeName(i)
@@ -40,8 +40,8 @@ func (d Draft) AddTo(file []byte, cfg *config.Config) ([]byte, error) {
 	return edit.Text()
 }
 
-// FindStore returns the one of the named stores that has a URL, or "".
-func FindStore(cfg *config.Config, names []string, url string) string {
+// findStore returns the one of the named stores that has a URL, or "".
+func findStore(cfg *config.Config, names []string, url string) string {
 	for _, name := range names {
 		if given := parseBeside(cfg.Stores[name], url); given != nil && cfg.Stores[name].Same(given) {
 			return name

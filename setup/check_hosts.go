@@ -38,7 +38,7 @@ func (c clusterProbe) probeHosts(ctx context.Context) (problems []config.Problem
 
 // probeHost asks the machine of some members whether a restore could work there. members are their indexes.
 func (c clusterProbe) probeHost(ctx context.Context, members []int) (problems []config.Problem) {
-	h, err := c.Host(c.settings.Members[members[0]])
+	h, err := c.cluster.Host(c.settings.Members[members[0]], nil)
 	if remote, ok := h.(*ssh.Host); ok && err == nil {
 		err = remote.Check(ctx)
 	}

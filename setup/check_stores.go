@@ -45,9 +45,15 @@ func probeSpool(cfg *config.Config) []config.Problem {
 	return []config.Problem{p}
 }
 
+// A storeProbe tries out stores.
+type storeProbe struct {
+	warn         warnFunc
+	needsBackups bool // the credentials of each store must be able to write backups
+}
+
 // probeStore returns a problem if a store cannot be listed or written to. Rights for another job than backups are
 // a warning: each role may write the records of its runs. users are the clusters whose backups go there.
-func (o CheckOptions) probeStore(ctx context.Context, cfg *config.Config, st *config.Store,
+func (sp storeProbe) probeStore(ctx context.Context, cfg *config.Config, st *config.Store,
 	users []clusterProbe) []config.Problem {
 	problem := func(err error) []config.Problem {
 		p := cfg.At(st.Key())
@@ -75,7 +81,7 @@ func (o CheckOptions) probeStore(ctx context.Context, cfg *config.Config, st *co
 
 	var database int64
 	if st.File != nil {
-		o.warnFleeting(ctx, st)
+		sp.warnTemporary(ctx, st)
 	} else {
 		for _, c := range users {
 			database = max(database, c.measureDatabase())
@@ -83,8 +89,8 @@ func (o CheckOptions) probeStore(ctx context.Context, cfg *config.Config, st *co
 	}
 
 	err = storage.Probe(ctx, s, database)
-	if errors.Is(err, storage.ErrDenied) && !o.needsBackups && mayRecord(ctx, cfg, st.Name, s) {
-		o.Warn("these credentials can write records of runs to store %s, but no backups", st.Name)
+	if errors.Is(err, storage.ErrDenied) && !sp.needsBackups && mayRecord(ctx, cfg, st.Name, s) {
+		sp.warn("these credentials can write records of runs to store %s, but no backups", st.Name)
 	} else if err != nil {
 		return problem(err)
 	}
@@ -103,15 +109,15 @@ func inspectDir[T any](ctx context.Context, st *config.Store, inspect func(dir s
 	return found
 }
 
-// warnFleeting warns of a directory that does not outlast a reboot.
-func (o CheckOptions) warnFleeting(ctx context.Context, st *config.Store) {
+// warnTemporary warns of a directory that does not outlast a reboot.
+func (sp storeProbe) warnTemporary(ctx context.Context, st *config.Store) {
 	if inspectDir(ctx, st, disk.IsInMemory) {
-		o.Warn("store %s is in memory (tmpfs), so a reboot deletes its backups", st.Name)
+		sp.warn("store %s is in memory (tmpfs), so a reboot deletes its backups", st.Name)
 		return
 	}
 
 	if lasting := inspectDir(ctx, st, disk.Lasting); lasting != "" && lasting != string(st.File.Path) {
-		o.Warn("store %s is behind a link that a reboot or the end of a process removes: write %s", st.Name, lasting)
+		sp.warn("store %s is behind a link that a reboot or the end of a process removes: write %s", st.Name, lasting)
 	}
 }
 

@@ -37,7 +37,7 @@ stores:
 		t.Errorf("the role cannot do its own job: %v", problems)
 	}
 
-	problems := RequireStores(t.Context(), cfg, t.Logf)
+	problems := requireStores(t.Context(), cfg, t.Logf)
 	if !problems.Within("stores.main") || !problems.Within("spool_dir") {
 		t.Errorf("the role or the spool passes for backups: %v", problems)
 	}

@@ -26,7 +26,7 @@ type Container struct {
 	ClientURL, Endpoint string
 	// HasMachineAddress reports that its peers reach it at an address of the machine, and not inside Docker.
 	HasMachineAddress bool
-	// Obstacle is why a restore cannot rebuild it, for a person, or "".
+	// Obstacle is why a restore cannot rebuild it, for the operator, or "".
 	Obstacle string
 }
 
@@ -36,7 +36,7 @@ func (c Container) isInside() bool { return c.Network.Container != "" && !c.HasM
 
 // Containers describes the containers with etcd on this machine, by name.
 func Containers(ctx context.Context) (map[string]Container, error) {
-	m, err := thisMachine(ctx, local.Installed)
+	m, err := findLocalServers(ctx, local.Installed)
 	return m.containers, err
 }
 
@@ -127,7 +127,7 @@ func (c *Container) chooseURLs(ctx context.Context, f *hostapi.Flags) {
 	}
 }
 
-// isTranslated reports whether a URL has a published port and a foreign IP address, as that of a machine in a cloud.
+// isTranslated reports whether a URL has a published port and a foreign IP address, as a machine in a cloud has.
 func (c *Container) isTranslated(u *url.URL) bool {
 	ip := net.ParseIP(u.Hostname())
 	return ip.IsGlobalUnicast() && len(c.Network.IPs) > 0 && !slices.Contains(c.Network.IPs, u.Hostname()) &&

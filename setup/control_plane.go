@@ -216,7 +216,7 @@ func loginAt(user, address string) string { return cluster.SSHHost(user, urlsAt(
 // urlsAt returns an IP address in the form of peer URLs.
 func urlsAt(address string) []string { return []string{"https://" + net.JoinHostPort(address, "2380")} }
 
-// describe returns the machines for a person, with warnings.
+// describe returns the machines for the operator, with warnings.
 func (p controlPlane) describe() (text string) {
 	var names []string
 	for _, m := range p {

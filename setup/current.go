@@ -12,10 +12,10 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// FindCurrentBackup returns the id of the newest backup if it shows that the set-up works as it is: this machine has
+// findCurrentBackup returns the id of the newest backup if it shows that the set-up works as it is: this machine has
 // taken it after the last change of the configuration and its variables, and every store has it. Otherwise it
 // returns "".
-func FindCurrentBackup(ctx context.Context, cfg *config.Config, repo *repository.Repository) string {
+func findCurrentBackup(ctx context.Context, cfg *config.Config, repo *repository.Repository) string {
 	file, err := os.Stat(cfg.File)
 	if err != nil {
 		return ""

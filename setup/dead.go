@@ -24,7 +24,7 @@ import (
 	"github.com/requorum/requorum/restore/local"
 )
 
-// A Search is what a person adds to find a cluster that does not serve.
+// A Search is what the operator adds to find a cluster that does not serve.
 type Search struct {
 	DataDir  string // of the member on this machine; "" if its service names it
 	Snapshot string // a file of etcdctl, or ""
@@ -52,7 +52,7 @@ func (c *FoundCluster) KnowsAgents() bool { return c.unread == nil }
 
 // inspectDead finds the etcd that is installed on this machine, and the other members in its data.
 func inspectDead(ctx context.Context, f config.Flags, o inspectOptions) (*FoundCluster, error) {
-	all, err := thisMachine(ctx, local.Installed)
+	all, err := findLocalServers(ctx, local.Installed)
 	if err != nil {
 		return nil, err
 	}
@@ -106,9 +106,9 @@ func inspectDead(ctx context.Context, f config.Flags, o inspectOptions) (*FoundC
 	return c, c.inspectOthers(ctx, cfg, o)
 }
 
-// inspectDeadAt is inspectDead for the cluster at the endpoints of the flags, which have failed with silence.
-func inspectDeadAt(ctx context.Context, f config.Flags, o inspectOptions, silence error) (*FoundCluster, error) {
-	here, err := thisMachine(ctx, local.Installed)
+// inspectDeadAt is inspectDead for the cluster at the endpoints of the flags, which have not responded.
+func inspectDeadAt(ctx context.Context, f config.Flags, o inspectOptions, failure error) (*FoundCluster, error) {
+	here, err := findLocalServers(ctx, local.Installed)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func inspectDeadAt(ctx context.Context, f config.Flags, o inspectOptions, silenc
 	}
 	if o.DataDir == "" {
 		return nil, ChoiceError(fmt.Sprintf("the cluster does not answer (%s), and no etcd with data on this machine has "+
-			"one of its endpoints: run this on a member, as root; if this is one, give --data-dir", oneLine(silence)))
+			"one of its endpoints: run this on a member, as root; if this is one, give --data-dir", oneLine(failure)))
 	}
 	return inspectDead(ctx, f, o)
 }
@@ -145,7 +145,7 @@ func chooseServer(servers []local.Server, dataDir string) (local.Server, error) 
 	return servers[0], nil
 }
 
-// askForDataDir returns the error that lets a person choose among servers.
+// askForDataDir returns the error that lets the operator choose among servers.
 func askForDataDir(servers []local.Server) error {
 	var choices []string
 	for _, s := range servers {
@@ -164,7 +164,7 @@ func askForDataDir(servers []local.Server) error {
 // refuseBesideStopped returns an error if this machine has a stopped etcd of another cluster, which may be the one
 // with the outage.
 func (c *FoundCluster) refuseBesideStopped(ctx context.Context) error {
-	all, err := thisMachine(ctx, local.Installed)
+	all, err := findLocalServers(ctx, local.Installed)
 	if err != nil {
 		return err
 	}

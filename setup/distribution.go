@@ -16,7 +16,7 @@ import (
 
 // findDistribution returns the distribution whose etcd the flags mean, or nil. Without endpoints and a data dir, it
 // comes before other servers, because these are usually in its pods.
-func (h machine) findDistribution(f config.Flags, dataDir string) *kube.DistributionServer {
+func (h hostServers) findDistribution(f config.Flags, dataDir string) *kube.DistributionServer {
 	isManaged := func(s local.Server) bool { return kube.DistributionOf(s.Flags.DataDir) != "" }
 	if at := slices.IndexFunc(h.servers, isManaged); at >= 0 && dataDir == "" {
 		dataDir = h.servers[at].Flags.DataDir
@@ -46,7 +46,7 @@ func inspectDistribution(ctx context.Context, f config.Flags, d *kube.Distributi
 	if f.TLS.CA == "" && f.TLS.Cert == "" {
 		f.TLS.CA, f.TLS.Cert, f.TLS.Key = config.File(d.CA), config.File(d.Cert), config.File(d.Key)
 	}
-	c, _, err := connect(ctx, f, machine{}, nil, o)
+	c, _, err := connect(ctx, f, hostServers{}, nil, o)
 	if err != nil {
 		return nil, fmt.Errorf("ask the etcd of %s (--endpoints names another one): %w", d.Distribution, err)
 	}

@@ -1,4 +1,4 @@
-// Package setup writes and maintains an installation. It finds out what a configuration must contain (init, config
-// recover, config update), tries a configuration out (config check), rotates keys, and sets up the service, its timer
-// and its directories.
+// Package setup writes and maintains an installation: the configuration, its keys, the service and its daily check.
+// Each workflow is one function: [Init], [Check], [UpdateConfig], [Recover], [RotateKey], [AddSigner] and
+// [RunDailyCheck]. Its API can change.
 package setup

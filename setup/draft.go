@@ -42,7 +42,7 @@ func (c *FoundCluster) Draft(f config.Flags, host string) Draft {
 	return Draft{Flags: f, Host: host, found: c}
 }
 
-// DescribeNames returns the names that a person may not have chosen, and will see in later messages.
+// DescribeNames returns the names that the operator may not have chosen, and will see in later messages.
 func (d Draft) DescribeNames() string {
 	if len(d.Stores) == 1 {
 		return fmt.Sprintf("cluster name: %q, store name: %q", d.Cluster, storeName(0))

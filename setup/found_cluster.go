@@ -54,14 +54,14 @@ type foundMember struct {
 	flags   *hostapi.Flags
 	service hostapi.Service
 	problem error
-	// fleeting is [local.Server.Fleeting].
-	fleeting  string
-	container Container
+	// temporaryPaths is [local.Server.Fleeting].
+	temporaryPaths string
+	container      Container
 }
 
 // runBy records the server of the member.
 func (m *foundMember) runBy(s local.Server) {
-	m.flags, m.service, m.fleeting = s.Flags, s.Service, s.Fleeting
+	m.flags, m.service, m.temporaryPaths = s.Flags, s.Service, s.Fleeting
 }
 
 // complete reports whether a restore could rebuild the member.
@@ -90,7 +90,7 @@ func (c *FoundCluster) checkMembers() {
 	}
 }
 
-// String describes the cluster for a person, with warnings.
+// String describes the cluster for the operator, with warnings.
 func (c *FoundCluster) String() string {
 	var names, here []string
 	for _, m := range c.members {
@@ -123,9 +123,9 @@ func (c *FoundCluster) String() string {
 		if wrong := m.describeWrongPeerURL(); wrong != "" {
 			text += "\nwarning: " + wrong
 		}
-		if m.fleeting != "" {
+		if m.temporaryPaths != "" {
 			text += fmt.Sprintf("\nwarning: %s uses paths that a reboot or the end of a process removes, and a restore "+
-				"needs them: %s", m.Name, message.SafeLine(m.fleeting))
+				"needs them: %s", m.Name, message.SafeLine(m.temporaryPaths))
 		}
 	}
 	if c.unusable != nil {
@@ -160,7 +160,7 @@ type ChoiceError string
 func (e ChoiceError) Error() string { return string(e) }
 
 // connect asks the cluster of the flags in each way, until one works. containers are those of its endpoints.
-func connect(ctx context.Context, f config.Flags, here machine, containers []string,
+func connect(ctx context.Context, f config.Flags, here hostServers, containers []string,
 	o inspectOptions) (found *FoundCluster,
 	cfg *config.Config, err error) {
 	for _, way := range connectionOptions(f, here.withClientURLs()) {
@@ -175,7 +175,7 @@ func connect(ctx context.Context, f config.Flags, here machine, containers []str
 		}
 		found = &FoundCluster{reached: way}
 		err = found.ask(ctx, cfg, here.servers, o)
-		// A silent server has not looked at the certificate, so another one cannot help.
+		// A server without a response has not looked at the certificate, so another one cannot help.
 		if err == nil || len(way.Endpoints) == 1 && errors.Is(err, etcd.ErrSilent) {
 			break
 		}

@@ -36,7 +36,7 @@ func TestSilentServerIsAskedOnce(t *testing.T) {
 			asked++
 			return nil, failure
 		}}
-		_, _, err := connect(t.Context(), config.Flags{Endpoints: urls}, machine{servers: []local.Server{{Flags: flags}}},
+		_, _, err := connect(t.Context(), config.Flags{Endpoints: urls}, hostServers{servers: []local.Server{{Flags: flags}}},
 			nil, o)
 		if !errors.Is(err, failure) || (asked == 1) != wantOnce {
 			t.Errorf("%v: asked %d times: %v", failure, asked, err)

@@ -90,7 +90,7 @@ func (c *FoundCluster) wasKeptOut() bool {
 
 func (m foundMember) wasLoggedIn() bool { return m.host != "" && m.flags != nil }
 
-// wasKeptOut reports whether the inspection of the member's host has failed for another reason than silence.
+// wasKeptOut reports whether the inspection of the member's host has failed for another reason than a timeout.
 func (m foundMember) wasKeptOut() bool {
 	return m.host != "" && isKeptOut(m.problem)
 }
@@ -136,7 +136,7 @@ func inspectHost(ctx context.Context, hosts *ssh.Hosts, users []string, m *found
 var hostURL = regexp.MustCompile(`ssh://\S+`)
 
 // askServers returns the etcd servers that run on a host.
-func askServers(ctx context.Context, hosts *ssh.Hosts, name string) (there machine, err error) {
+func askServers(ctx context.Context, hosts *ssh.Hosts, name string) (there hostServers, err error) {
 	host, err := hosts.Host(name)
 	if err != nil {
 		return there, err
@@ -163,7 +163,7 @@ func askHost[T any](ctx context.Context, host *ssh.Host, command string, answer 
 }
 
 // findOn records which of the servers on its host the member is. containers are those that are configured.
-func (m *foundMember) findOn(there machine, containers ...string) error {
+func (m *foundMember) findOn(there hostServers, containers ...string) error {
 	if !there.around(containers).assign(m) {
 		return fmt.Errorf("%s: no etcd with the peer URL %s runs there", m.host, first(m.PeerURLs))
 	}

@@ -67,7 +67,7 @@ func newInspectOptions(s *cluster.Session, name string, search Search) inspectOp
 }
 
 func inspect(ctx context.Context, f config.Flags, o inspectOptions) (*FoundCluster, error) {
-	here, err := thisMachine(ctx, local.Servers)
+	here, err := findLocalServers(ctx, local.Servers)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ const (
 
 // findTarget returns the endpoints of the flags, or else those of a server that runs on this machine. Unless dataDir is
 // empty, the server must have this data dir.
-func (h machine) findTarget(f config.Flags, dataDir string) (t target, isFound bool) {
+func (h hostServers) findTarget(f config.Flags, dataDir string) (t target, isFound bool) {
 	if len(f.Endpoints) > 0 {
 		t = target{chosenBy: byEndpoints, endpoints: f.Endpoints}
 		if f.StatefulSet == nil {
@@ -129,7 +129,7 @@ func (h machine) findTarget(f config.Flags, dataDir string) (t target, isFound b
 }
 
 // inspectTarget asks the target for its members, and continues as decideInspection says.
-func inspectTarget(ctx context.Context, f config.Flags, here machine, t target, o inspectOptions,
+func inspectTarget(ctx context.Context, f config.Flags, here hostServers, t target, o inspectOptions,
 ) (*FoundCluster, error) {
 	err := here.refuseClosed(t.containers)
 	if err != nil {

@@ -46,7 +46,7 @@ func TestFindTarget(t *testing.T) {
 			want:      target{chosenBy: byEndpoints, endpoints: elsewhere},
 		},
 	} {
-		got, isFound := machine{servers: test.servers}.findTarget(config.Flags{Endpoints: test.endpoints}, test.dataDir)
+		got, isFound := hostServers{servers: test.servers}.findTarget(config.Flags{Endpoints: test.endpoints}, test.dataDir)
 		if !reflect.DeepEqual(got, test.want) || isFound != (test.want.chosenBy != "") {
 			t.Errorf("%s: %+v (found: %t), want %+v", name, got, isFound, test.want)
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/requorum/requorum/internal/disk"
 )
 
-// EarlierKeys are those that an earlier init has left beside the configuration.
-type EarlierKeys struct {
+// earlierKeys are those that an earlier init has left beside the configuration.
+type earlierKeys struct {
 	Recipient string
 	Named     []config.Signer // all signers that the identity names
 	// SigningKey is the file of a signer that the identity names, or "".
@@ -22,8 +22,8 @@ type EarlierKeys struct {
 	Kept SigningKey
 }
 
-// FindEarlierKeys returns the keys that belong to an identity file, or nil if that file does not exist.
-func FindEarlierKeys(identityFile string) (*EarlierKeys, error) {
+// findEarlierKeys returns the keys that belong to an identity file, or nil if that file does not exist.
+func findEarlierKeys(identityFile string) (*earlierKeys, error) {
 	if _, err := os.Lstat(identityFile); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -39,7 +39,7 @@ func FindEarlierKeys(identityFile string) (*EarlierKeys, error) {
 	if err != nil {
 		return nil, err
 	}
-	keys := &EarlierKeys{Recipient: archive.RecipientOf(ids[0])}
+	keys := &earlierKeys{Recipient: archive.RecipientOf(ids[0])}
 	if keys.Recipient == "" {
 		return nil, fmt.Errorf("the recipient of %s is unknown", identityFile)
 	}
@@ -57,12 +57,12 @@ func FindEarlierKeys(identityFile string) (*EarlierKeys, error) {
 	return keys, nil
 }
 
-// findSigningKey returns the file of a signer among those that [SigningKeyPath] has named in a directory, or "".
+// findSigningKey returns the file of a signer among those that [signingKeyPath] has named in a directory, or "".
 func findSigningKey(dir string, signer config.Signer) string {
 	names, _ := fs.Glob(os.DirFS(dir), signingKeyStem+"*.key") // the pattern is valid
 	for _, name := range names {
 		path := filepath.Join(dir, name)
-		if key, err := ReadSigningKey(path); err == nil && key.Signer == signer {
+		if key, err := readSigningKey(path); err == nil && key.Signer == signer {
 			return path
 		}
 	}

@@ -20,7 +20,7 @@ import (
 
 // chooseByKubernetes adds the endpoints that Kubernetes uses to the flags, if the search would find no cluster or
 // several: on a machine of a control plane without a member, and on one with a further etcd for events.
-func chooseByKubernetes(ctx context.Context, f config.Flags, here machine, o inspectOptions) config.Flags {
+func chooseByKubernetes(ctx context.Context, f config.Flags, here hostServers, o inspectOptions) config.Flags {
 	if len(here.servers) == 0 {
 		return followAPIServer(ctx, f)
 	}
@@ -55,7 +55,7 @@ func followAPIServer(ctx context.Context, f config.Flags) config.Flags {
 }
 
 // accountsFor reports whether the API servers of the cluster name each other etcd of a machine.
-func (c *FoundCluster) accountsFor(here machine) bool {
+func (c *FoundCluster) accountsFor(here hostServers) bool {
 	isUnnamed := func(s local.Server) bool {
 		return !slices.ContainsFunc(c.members, func(m foundMember) bool { return m.isRunBy(s) }) &&
 			!slices.ContainsFunc(c.overrides, func(o kube.Override) bool { return shareElement(o.Endpoints, clientURLs(s)) })

@@ -36,7 +36,7 @@ func TestServerIsMatchedToItsMember(t *testing.T) {
 			s := local.Server{Flags: &hostapi.Flags{Name: c.server.name, AdvertisePeer: []string{c.server.peer},
 				AdvertiseClient: []string{c.server.client}}}
 
-			if got := (machine{servers: []local.Server{s}}).assign(&m); got != c.want {
+			if got := (hostServers{servers: []local.Server{s}}).assign(&m); got != c.want {
 				t.Errorf("the server is taken for the member: %t", got)
 			}
 			if wrong := m.describeWrongPeerURL(); strings.Contains(wrong, "--peer-urls="+peer) != c.isWrong {

@@ -64,7 +64,7 @@ func seemsUnmounted(ctx context.Context, dir string) bool {
 }
 
 // dropMountedOfCopy removes the key mounted from a recovered store if the backup was found at its path, but on the
-// system's disk. The key has kept backups from being written there, so a person has copied them.
+// system's disk. The key has kept backups from being written there, so the operator has copied them.
 func (r recovery) dropMountedOfCopy(ctx context.Context, top map[string]any) {
 	given := onlyDirectory(r.source.Config)
 	if given == nil {

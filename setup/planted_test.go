@@ -25,7 +25,7 @@ func TestKeyOfAnotherUserIsNotAdopted(t *testing.T) {
 	if err := os.Chmod(dir, 0o777|os.ModeSticky); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := FindEarlierKeys(key); err == nil || !strings.Contains(err.Error(), "another user") {
+	if _, err := findEarlierKeys(key); err == nil || !strings.Contains(err.Error(), "another user") {
 		t.Errorf("in a shared directory: got %v, want a refusal", err)
 	}
 

@@ -67,7 +67,7 @@ func (r recovery) note(format string, args ...any) { r.source.Note(format, args.
 // Recovered is a configuration that is ready to be written.
 type Recovered struct {
 	Text    []byte
-	Missing []string // the keys of the secrets that the person must fill in
+	Missing []string // the keys of the secrets that the operator must fill in
 	Keys    RecoveredKeys
 	Note    RebuildNote
 
@@ -277,4 +277,16 @@ func RecoveredFile() string {
 		return service
 	}
 	return "requorum.yaml"
+}
+
+// ChooseRecoveredFile returns [RecoveredFile], unless that is the existing configuration of a service.
+func ChooseRecoveredFile(op cluster.Operator) string {
+	const here = "requorum.yaml"
+	file := RecoveredFile()
+	if _, err := os.Lstat(file); err != nil || file == here || os.Getenv(config.FileVariable) != "" {
+		return file
+	}
+
+	op.Note("warning: %s exists, so ./%s is written, and counts instead while you are in this directory", file, here)
+	return here
 }

@@ -19,7 +19,7 @@ type RecoveredKeys struct {
 	NewSigner    config.Signer   // of a signing key that was created for this machine, or ""
 	Signers      []config.Signer // all that the configuration has
 
-	givenIdentity string // the file that the person gave, or ""
+	givenIdentity string // the file that the operator gave, or ""
 	identityCopy  []byte // the text of IdentityFile, if it is a copy for the service
 	signingFile   string // to write, or ""
 	signingKey    SigningKey
@@ -39,14 +39,14 @@ func (k RecoveredKeys) Write() (err error) {
 		err = errors.Join(err, disk.WriteNew(k.signingFile, k.signingKey.PEM))
 	}
 	if err == nil && k.NewSigner != "" {
-		_, _ = ReadSignerRecord(k.IdentityFile).Add(k.signingKey) // the person gets the signer instead
+		_, _ = readSignerRecord(k.IdentityFile).Add(k.signingKey) // the operator gets the signer instead
 	}
 	return err
 }
 
-// DescribeNewSigner returns what a person must save so that a later recovery trusts the backups of this machine.
+// DescribeNewSigner returns what the operator must save so that a later recovery trusts the backups of this machine.
 func DescribeNewSigner(identityFile string, signer config.Signer) string {
-	record := ReadSignerRecord(identityFile)
+	record := readSignerRecord(identityFile)
 	if !record.Names(signer) {
 		return "Keep the new signer beside your key, and give it to a recovery with --signer: " + string(signer)
 	}
@@ -67,7 +67,7 @@ func (r recovery) recoverIdentity(keys map[string]any, files *RecoveredKeys) {
 	given := string(r.source.Settings.IdentityFile)
 	files.givenIdentity = given
 	if ServiceFor(r.To) != nil {
-		files.IdentityFile = UnusedPath(filepath.Join(filepath.Dir(r.To), "requorum"), ".key")
+		files.IdentityFile = unusedPath(filepath.Join(filepath.Dir(r.To), "requorum"), ".key")
 		files.identityCopy = r.source.IdentityFile.Text
 	} else if info, err := os.Stat(given); err == nil && info.Mode().IsRegular() { // no pipe
 		files.IdentityFile = given
@@ -77,13 +77,13 @@ func (r recovery) recoverIdentity(keys map[string]any, files *RecoveredKeys) {
 	}
 }
 
-// recoverPassword replaces a password file that this machine lacks, if the person has the password of the same user.
+// recoverPassword replaces a password file that this machine lacks, if the operator has the password of the same user.
 func (r recovery) recoverPassword(keys map[string]any, files *RecoveredKeys) {
 	file, _ := keys["password_file"].(string)
 	if file == "" || r.hasFile(file) || r.password == "" || keys["username"] != r.username || r.To == "-" {
 		return
 	}
-	files.passwordFile, files.password = UnusedPath(filepath.Join(filepath.Dir(r.To), "requorum"), ".password"), r.password
+	files.passwordFile, files.password = unusedPath(filepath.Join(filepath.Dir(r.To), "requorum"), ".password"), r.password
 	keys["password_file"] = filepath.Base(files.passwordFile)
 	r.note("%s gets the password of ETCDCTL_USER", files.passwordFile)
 }
@@ -105,15 +105,15 @@ func (r recovery) hasFile(path string) bool {
 // hasSigningKey reports whether this machine has the signing key that the configuration names. A file of that name can
 // be the key of another cluster.
 func (r recovery) hasSigningKey(path string) bool {
-	key, err := ReadSigningKey(r.locate(path))
+	key, err := readSigningKey(r.locate(path))
 	if err != nil || len(r.source.Settings.Signers) == 0 {
 		return r.hasFile(path)
 	}
 	return slices.Contains(r.source.Settings.Signers, key.Signer)
 }
 
-// recoverSigners gives a cluster the signers that the person gave, and a signing key, because an unsigned backup would
-// look like that of an intruder. The key is new only if no trusted one is found.
+// recoverSigners gives a cluster the signers that the operator gave, and a signing key, because an unsigned backup
+// would look like an intruder's. The key is new only if no trusted one is found.
 func (r recovery) recoverSigners(ctx context.Context, m catalog.Manifest, keys map[string]any,
 	files *RecoveredKeys) (err error) {
 	signers := r.source.Settings.Signers
@@ -121,10 +121,10 @@ func (r recovery) recoverSigners(ctx context.Context, m catalog.Manifest, keys m
 		if len(signers) > 0 && r.To != "-" {
 			key, isFound := r.findSigningKey(ctx, m, keys)
 			if !isFound {
-				key, err = NewSigningKey()
+				key, err = newSigningKey()
 				files.NewSigner, signers = key.Signer, append(signers, key.Signer)
 			}
-			files.signingKey, files.signingFile = key, SigningKeyPath(r.To)
+			files.signingKey, files.signingFile = key, signingKeyPath(r.To)
 			keys["signing_key_file"] = filepath.Base(files.signingFile)
 		} else {
 			delete(keys, "signing_key_file")

@@ -10,11 +10,11 @@ import (
 	"github.com/requorum/requorum/restore/ssh"
 )
 
-// AdoptLogin writes the SSH login of the user who has called sudo into a recovered configuration, if the members refuse
+// adoptLogin writes the SSH login of the user who has called sudo into a recovered configuration, if the members refuse
 // the recovered login and accept the caller's. The daily check has no caller, so it would otherwise look for keys in
-// the home of whoever set up the lost machine. options returns the settings of that check. AdoptLogin reports whether
+// the home of whoever set up the lost machine. options returns the settings of that check. adoptLogin reports whether
 // the file has changed.
-func AdoptLogin(ctx context.Context, cfg *config.Config, caller string,
+func adoptLogin(ctx context.Context, cfg *config.Config, caller string,
 	options func(*config.Config) ssh.Options) (hasChanged bool, _ error) {
 	if caller == "" || caller == cfg.SSH.LocalUser || len(cfg.Clusters) != 1 { // further clusters share ssh.local_user
 		return false, nil

@@ -14,14 +14,14 @@ import (
 )
 
 // This file has the configuration that repair writes if there is none. The next repair writes it again from what it
-// finds, unless a person has edited it.
+// finds, unless the operator has edited it.
 
 func repairFile(f config.Flags) string {
 	return filepath.Join(RepairDir(f.SpoolDir), f.Cluster+".yaml")
 }
 
 // WriteForRepair writes a configuration and creates its store, both beside the spool of the flags, and returns the
-// file. The error is a [ChoiceError] if a person must complete the file. The caller has asked [FindEditedRepair].
+// file. The error is a [ChoiceError] if the operator must complete the file. The caller has asked [FindEditedRepair].
 func (c *FoundCluster) WriteForRepair(f config.Flags, host string) (string, error) {
 	dir := RepairDir(f.SpoolDir)
 	store, file := filepath.Join(dir, "backups"), repairFile(f)
@@ -48,9 +48,9 @@ func askToComplete(file, cluster string) error {
 		message.QuoteCommand("requorum", "-c", file, "repair", cluster))
 }
 
-// FindEditedRepair returns the configuration of an earlier repair under the name in the flags if a person has edited
-// it, or else "". The files of earlier versions have no checksum, and count as edited. The error is a [ChoiceError] if
-// the file lacks members, or has none of found, which can be nil.
+// FindEditedRepair returns the configuration of an earlier repair under the name in the flags if the operator has
+// edited it, or else "". The files of earlier versions have no checksum, and count as edited. The error is a
+// [ChoiceError] if the file lacks members, or has none of found, which can be nil.
 func FindEditedRepair(f config.Flags, found *FoundCluster) (string, error) {
 	file := repairFile(f)
 	text, err := disk.ReadFile(file)

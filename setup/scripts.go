@@ -63,7 +63,7 @@ var (
 )
 
 // findScripts returns the programs and scripts that a shell command runs. It leaves out files that the command only
-// reads or names, such as that of a pid, because they can belong to etcd's user.
+// reads or names, such as a PID file, because they can belong to etcd's user.
 func findScripts(text string) (files []string) {
 	for _, inner := range substitution.FindAllStringSubmatch(text, -1) {
 		files = append(files, findScripts(inner[1]+inner[2])...)
@@ -123,9 +123,9 @@ func isInlineFlag(word string) bool {
 	return strings.HasPrefix(word, "-") && !strings.HasPrefix(word, "--") && strings.HasSuffix(word, "c")
 }
 
-// RefuseChangeableOn is [RefuseChangeable] for the status command of a member on another machine. It accepts a machine
+// refuseChangeableOn is [refuseChangeable] for the status command of a member on another machine. It accepts a machine
 // that cannot be asked, because no command runs there.
-func RefuseChangeableOn(ctx context.Context, host *ssh.Host, m config.Member) error {
+func refuseChangeableOn(ctx context.Context, host *ssh.Host, m config.Member) error {
 	if m.Service.Status == "" {
 		return nil
 	}

@@ -156,9 +156,9 @@ func directories(cfg *config.Config, cl *config.Cluster) []sharedDir {
 	return dirs
 }
 
-// ReloadService makes the installed service read a configuration again, if it runs with that file. It reports whether
+// reloadService makes the installed service read a configuration again, if it runs with that file. It reports whether
 // it has done so.
-func ReloadService(ctx context.Context, configFile string) (bool, error) {
+func reloadService(ctx context.Context, configFile string) (bool, error) {
 	path, err := filepath.Abs(configFile)
 	if err != nil {
 		return false, err

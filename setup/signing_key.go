@@ -33,11 +33,11 @@ type SigningKey struct {
 	PEM    []byte        // the text of its file; nil if only the public half is known
 }
 
-// NewSigningKey generates a key.
-func NewSigningKey() (SigningKey, error) { return toSigningKey(drills.NewSigner()) }
+// newSigningKey generates a key.
+func newSigningKey() (SigningKey, error) { return toSigningKey(drills.NewSigner()) }
 
-// ReadSigningKey reads the file of a key.
-func ReadSigningKey(path string) (SigningKey, error) { return toSigningKey(drills.ReadSigner(path)) }
+// readSigningKey reads the file of a key.
+func readSigningKey(path string) (SigningKey, error) { return toSigningKey(drills.ReadSigner(path)) }
 
 func toSigningKey(key *drills.Signer, err error) (SigningKey, error) {
 	if err != nil {
@@ -79,17 +79,17 @@ func chooseSigningKey(texts [][]byte, trusted []config.Signer) (_ SigningKey, is
 	return SigningKey{}, false
 }
 
-// A SignerRecord is what an identity file has of the signing keys.
-type SignerRecord struct {
+// A signerRecord is what an identity file has of the signing keys.
+type signerRecord struct {
 	path string
 	text []byte // nil unless it is a regular file with an age key: an SSH key takes no comment
 	// takesSecrets is false if the operator has declined them, or if every user can read the file.
 	takesSecrets bool
 }
 
-// ReadSignerRecord reads an identity file. A file that cannot be read has no keys, and takes none.
-func ReadSignerRecord(identityFile string) SignerRecord {
-	r := SignerRecord{path: identityFile}
+// readSignerRecord reads an identity file. A file that cannot be read has no keys, and takes none.
+func readSignerRecord(identityFile string) signerRecord {
+	r := signerRecord{path: identityFile}
 	info, err := os.Stat(identityFile)
 	if err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
 		return r
@@ -103,23 +103,23 @@ func ReadSignerRecord(identityFile string) SignerRecord {
 }
 
 // Names reports whether the file trusts a signer.
-func (r SignerRecord) Names(signer config.Signer) bool {
+func (r signerRecord) Names(signer config.Signer) bool {
 	named, _ := config.ReadSigners(nil, &archive.IdentityFile{Text: r.text}) // a damaged line makes all useless
 	return slices.Contains(named, signer)
 }
 
 // LacksKeyOf reports whether the file could take a signing key, and has none of one of these signers.
-func (r SignerRecord) LacksKeyOf(signers ...config.Signer) bool {
+func (r signerRecord) LacksKeyOf(signers ...config.Signer) bool {
 	return r.takesSecrets && !r.hasKeyOf(signers...)
 }
 
-func (r SignerRecord) hasKeyOf(signers ...config.Signer) bool {
+func (r signerRecord) hasKeyOf(signers ...config.Signer) bool {
 	_, isFound := chooseSigningKey(signingKeysIn(r.text), signers)
 	return isFound
 }
 
 // Add appends the halves of a key that the file lacks and may have. It reports whether the file has changed.
-func (r SignerRecord) Add(key SigningKey) (hasChanged bool, _ error) {
+func (r signerRecord) Add(key SigningKey) (hasChanged bool, _ error) {
 	if r.text == nil {
 		return false, fmt.Errorf("add a signer to %s: it is no file with an age key", r.path)
 	}
@@ -139,17 +139,17 @@ func (r SignerRecord) Add(key SigningKey) (hasChanged bool, _ error) {
 }
 
 // Decline records in the file that it gets no signing keys.
-func (r SignerRecord) Decline() error { return keyfile.Append(r.path, "\n"+declinedComment+"\n") }
+func (r signerRecord) Decline() error { return keyfile.Append(r.path, "\n"+declinedComment+"\n") }
 
 const signingKeyStem = "requorum-signing"
 
-// SigningKeyPath returns an unused path for a signing key beside a configuration.
-func SigningKeyPath(configFile string) string {
-	return UnusedPath(filepath.Join(filepath.Dir(configFile), signingKeyStem), ".key")
+// signingKeyPath returns an unused path for a signing key beside a configuration.
+func signingKeyPath(configFile string) string {
+	return unusedPath(filepath.Join(filepath.Dir(configFile), signingKeyStem), ".key")
 }
 
-// UnusedPath returns the path of a file that does not exist. If necessary, it has a number before its extension.
-func UnusedPath(stem, extension string) string {
+// unusedPath returns the path of a file that does not exist. If necessary, it has a number before its extension.
+func unusedPath(stem, extension string) string {
 	path := stem + extension
 	for i := 2; ; i++ {
 		if _, err := os.Lstat(path); err != nil {

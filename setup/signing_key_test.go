@@ -15,7 +15,7 @@ func TestSigningKeyInIdentityFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key, err := NewSigningKey()
+	key, err := newSigningKey()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,12 +39,12 @@ func TestSigningKeyInIdentityFile(t *testing.T) {
 			t.Fatal("cannot write", path)
 		}
 		for _, wantsChange := range []bool{true, false} {
-			if hasChanged, err := ReadSignerRecord(path).Add(key); hasChanged != wantsChange || err != nil {
+			if hasChanged, err := readSignerRecord(path).Add(key); hasChanged != wantsChange || err != nil {
 				t.Errorf("%s: changed is %v, %v", name, hasChanged, err)
 			}
 		}
 
-		found, err := FindEarlierKeys(path)
+		found, err := findEarlierKeys(path)
 		if err != nil || found.Recipient != pair.Recipient || len(found.Named) != 1 {
 			t.Fatalf("%s: the file is spoilt: %v", name, err)
 		}
@@ -58,14 +58,14 @@ func TestSigningKeyInIdentityFile(t *testing.T) {
 	if err := os.WriteFile(path, []byte(pair.Identity+"\n"+key.secretLine()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if found, err := FindEarlierKeys(path); err != nil || found.Kept.PEM != nil {
+	if found, err := findEarlierKeys(path); err != nil || found.Kept.PEM != nil {
 		t.Errorf("a revoked key is used: %v", err)
 	}
 }
 
 // The holder of a file with only the public half of the identity must not get a signing key.
 func TestNoSigningKeyBesideARecipient(t *testing.T) {
-	key, err := NewSigningKey()
+	key, err := newSigningKey()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestNoSigningKeyBesideARecipient(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	_, err = ReadSignerRecord(path).Add(key)
+	_, err = readSignerRecord(path).Add(key)
 	if text, _ := os.ReadFile(path); err == nil || strings.Contains(string(text), "#") {
 		t.Errorf("the file has changed: %v", err)
 	}

@@ -27,8 +27,8 @@ const (
 	TimerAge = "36h"
 )
 
-// IsTimerEnabled reports whether the daily check is enabled.
-func IsTimerEnabled(ctx context.Context) bool {
+// isTimerEnabled reports whether the daily check is enabled.
+func isTimerEnabled(ctx context.Context) bool {
 	_, err := systemctlFor(ctx, timerUnit, "is-enabled")
 	return err == nil
 }
@@ -42,8 +42,8 @@ const (
 // ErrTimerFindsProblems means that the daily check has run, and that a restore would not work for it.
 var ErrTimerFindsProblems = errors.New("a restore would not work for it")
 
-// TryDailyCheck runs the check once as the timer does, and waits for its end.
-func TryDailyCheck(ctx context.Context) error {
+// tryDailyCheck runs the check once as the timer does, and waits for its end.
+func tryDailyCheck(ctx context.Context) error {
 	_, err := systemctlFor(ctx, checkUnit, "start")
 	if err == nil {
 		return nil
@@ -54,23 +54,23 @@ func TryDailyCheck(ctx context.Context) error {
 	case strconv.Itoa(TimerFindsProblems):
 		return ErrTimerFindsProblems
 	case strconv.Itoa(TimerIsKeptOut):
-		return errors.New("it cannot log in on the members")
+		return ErrTimerIsKeptOut
 	}
 	return fmt.Errorf("it has failed: %w", err)
 }
 
-// EnableTimer enables the daily check.
-func EnableTimer(ctx context.Context, cfg *config.Config) error {
-	if err := RefuseChangeable(cfg); err != nil {
+// enableTimer enables the daily check.
+func enableTimer(ctx context.Context, cfg *config.Config) error {
+	if err := refuseChangeable(cfg); err != nil {
 		return err
 	}
 	_, err := systemctlFor(ctx, timerUnit, "enable", "--now")
 	return err
 }
 
-// AddTimerObjective gives a cluster the objective [TimerAge]. The file keeps its time, because the objective is no
-// reason for another backup; see [FindCurrentBackup].
-func AddTimerObjective(ctx context.Context, cfg *config.Config, cl *config.Cluster) error {
+// addTimerObjective gives a cluster the objective [TimerAge]. The file keeps its time, because the objective is no
+// reason for another backup; see [findCurrentBackup].
+func addTimerObjective(ctx context.Context, cfg *config.Config, cl *config.Cluster) error {
 	before, err := os.Stat(cfg.File)
 	if err != nil {
 		return err
@@ -85,12 +85,13 @@ func AddTimerObjective(ctx context.Context, cfg *config.Config, cl *config.Clust
 		return err
 	}
 
-	_, err = ReloadService(ctx, cfg.File)
+	_, err = reloadService(ctx, cfg.File)
 	return errors.Join(err, os.Chtimes(cfg.File, time.Time{}, before.ModTime()))
 }
 
-// IsKeptOut reports whether some of the hosts refuse the login, and none accepts it. A silent host does neither.
-func IsKeptOut(ctx context.Context, hosts []*ssh.Host) bool {
+// areKeptOut reports whether some of the hosts refuse the login, and none accepts it. A host without a response does
+// neither.
+func areKeptOut(ctx context.Context, hosts []*ssh.Host) bool {
 	isAccepted, isRefused := tryLogins(ctx, hosts)
 	return isRefused && !isAccepted
 }
@@ -111,9 +112,9 @@ func tryLogins(ctx context.Context, hosts []*ssh.Host) (isAccepted, isRefused bo
 	return slices.Contains(failures, nil), slices.ContainsFunc(failures, isRefusal)
 }
 
-// RefuseChangeable returns an error if another user can change a configuration, or a file by which it runs programs on
+// refuseChangeable returns an error if another user can change a configuration, or a file by which it runs programs on
 // this machine. The daily check would run that user's commands as root.
-func RefuseChangeable(cfg *config.Config) error {
+func refuseChangeable(cfg *config.Config) error {
 	files := []string{absolute(cfg.File), config.EnvironmentFile(cfg.File), string(cfg.SSH.Config)}
 	files = append(files, setting.Texts(cfg.SSH.Binaries)...)
 	for _, cl := range cfg.Sorted() {

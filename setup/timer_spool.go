@@ -13,16 +13,16 @@ import (
 	"github.com/requorum/requorum/internal/disk"
 )
 
-// A PrivateSpool is the spool of the daily check: a directory of root in the configured spool, and so on its volume.
+// A privateSpool is the spool of the daily check: a directory of root in the configured spool, and so on its volume.
 //
 // The service owns the configured spool, and could put a link in the place of that directory to redirect root's
 // writes. So the directory stays open, and is reached through its file descriptor.
-type PrivateSpool struct {
+type privateSpool struct {
 	dir *os.File
 }
 
-// OpenPrivateSpool creates the spool of the daily check, or opens the one that a killed check has left.
-func OpenPrivateSpool(cfg *config.Config) (*PrivateSpool, error) {
+// openPrivateSpool creates the spool of the daily check, or opens the one that a killed check has left.
+func openPrivateSpool(cfg *config.Config) (*privateSpool, error) {
 	if err := disk.MkdirAll(string(cfg.SpoolDir)); err != nil {
 		return nil, fmt.Errorf("spool_dir: %w", err)
 	}
@@ -45,7 +45,7 @@ func OpenPrivateSpool(cfg *config.Config) (*PrivateSpool, error) {
 		return nil, errors.Join(err, dir.Close())
 	}
 
-	s := &PrivateSpool{dir: dir}
+	s := &privateSpool{dir: dir}
 	if err := os.MkdirAll(s.Path(), 0o700); err != nil {
 		return nil, errors.Join(err, dir.Close())
 	}
@@ -53,18 +53,18 @@ func OpenPrivateSpool(cfg *config.Config) (*PrivateSpool, error) {
 }
 
 // Path returns the directory for this process and its children. It is valid until Close.
-func (s *PrivateSpool) Path() string {
+func (s *privateSpool) Path() string {
 	return fmt.Sprintf("/proc/%d/fd/%d/spool", os.Getpid(), s.dir.Fd())
 }
 
-// KnownPaths returns what replaces Path in a message by the paths that a person knows: spool_dir for the directory,
+// KnownPaths returns what replaces Path in a message by the paths that the operator knows: spool_dir for the directory,
 // and its present name for a file in it.
-func (s *PrivateSpool) KnownPaths() *strings.Replacer {
+func (s *privateSpool) KnownPaths() *strings.Replacer {
 	return strings.NewReplacer(s.Path()+"/", s.dir.Name()+"/spool/", s.Path(), filepath.Dir(s.dir.Name()))
 }
 
 // Close removes the spool if it is empty. Otherwise the next check sweeps it.
-func (s *PrivateSpool) Close() error {
+func (s *privateSpool) Close() error {
 	_ = os.Remove(s.Path())
 	_ = syscall.Rmdir(s.dir.Name())
 	return s.dir.Close()

@@ -40,7 +40,7 @@ func TestDailyCheckRunsNoScriptOfAnotherUser(t *testing.T) {
 		"sh -c '. DIR/open.sh; running'":   "open.sh",
 	} {
 		member := config.Member{Host: "local", Service: config.Service{Status: strings.ReplaceAll(status, "DIR", dir)}}
-		err := RefuseChangeable(&config.Config{File: filepath.Join(dir, "requorum.yaml"),
+		err := refuseChangeable(&config.Config{File: filepath.Join(dir, "requorum.yaml"),
 			Clusters: map[string]*config.Cluster{"dcs": {Members: []config.Member{member}}}})
 
 		switch {
@@ -55,7 +55,7 @@ func TestDailyCheckRunsNoScriptOfAnotherUser(t *testing.T) {
 func TestPrivateSpoolStaysOnItsVolume(t *testing.T) {
 	volume, elsewhere := t.TempDir(), t.TempDir()
 	cfg := &config.Config{SpoolDir: config.Path(volume)}
-	spool, err := OpenPrivateSpool(cfg)
+	spool, err := openPrivateSpool(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestPrivateSpoolStaysOnItsVolume(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(moved, "spool", "db")); err != nil {
 		t.Errorf("the database has left its directory: %v", err)
 	}
-	if _, err := OpenPrivateSpool(cfg); err == nil {
+	if _, err := openPrivateSpool(cfg); err == nil {
 		t.Error("the next check follows the link")
 	}
 }

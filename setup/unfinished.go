@@ -15,8 +15,8 @@ import (
 var commentedMembers = regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(message.MissingMembers) +
 	`.*\n    # members:\n(?:    #   .*\n)+`)
 
-// IsFromInit reports whether init or config recover has written a file.
-func IsFromInit(file string) bool {
+// isFromInit reports whether init or config recover has written a file.
+func isFromInit(file string) bool {
 	text, _ := disk.ReadFile(file) // a file that cannot be read is not changed
 	return bytes.HasPrefix(text, []byte(message.InitMark)) || bytes.HasPrefix(text, []byte(message.RecoveredMark))
 }

@@ -14,9 +14,9 @@ import (
 // loginVariable matches the variables in /proc/PID/environ by which a process can log in to a store.
 var loginVariable = regexp.MustCompile(`(^|\x00)(AZURE_\w+|AWS_(SECRET_ACCESS_KEY|PROFILE|\w+_FILE))=`)
 
-// DescribeUnshared returns a warning for each store of a cluster whose credentials this process has from its shell,
+// describeUnshared returns a warning for each store of a cluster whose credentials this process has from its shell,
 // while the installed service runs without any. It is no error, because the service may use the role of the machine.
-func DescribeUnshared(ctx context.Context, cfg *config.Config, cl *config.Cluster) (warnings []string) {
+func describeUnshared(ctx context.Context, cfg *config.Config, cl *config.Cluster) (warnings []string) {
 	if ServiceFor(cfg.File) == nil {
 		return nil
 	}

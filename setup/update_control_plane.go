@@ -12,7 +12,7 @@ import (
 )
 
 // findControlPlane returns the machines of the API servers, if the cluster has their agent. The voters were inspected.
-func (o UpdateOptions) findControlPlane(ctx context.Context, client *etcd.Client,
+func (o updateOptions) findControlPlane(ctx context.Context, client *etcd.Client,
 	voters []foundMember) (controlPlane, error) {
 	if !slices.ContainsFunc(o.Cluster.Agents, func(a config.Agent) bool { return a.Kubernetes != nil }) {
 		return nil, nil
@@ -27,7 +27,7 @@ func (o UpdateOptions) findControlPlane(ctx context.Context, client *etcd.Client
 }
 
 // loginAt returns the configured host with an address, or else one like those of the other machines.
-func (o UpdateOptions) loginAt(address string) string {
+func (o updateOptions) loginAt(address string) string {
 	machines := slices.Concat(o.Cluster.ControlPlaneMachines(), o.members())
 	for _, m := range machines {
 		if u, err := url.Parse(string(m.Host)); err == nil && u.Hostname() == address {

@@ -20,7 +20,7 @@ type keptMember struct {
 }
 
 // findKept returns the configured members without a vote that are learners, or that an unfinished run works on.
-func (o UpdateOptions) findKept(ctx context.Context, listed []etcd.Member) []keptMember {
+func (o updateOptions) findKept(ctx context.Context, listed []etcd.Member) []keptMember {
 	kept := make([]keptMember, len(o.members()))
 	var asking sync.WaitGroup
 	for i, m := range o.members() {
@@ -45,7 +45,7 @@ func (o UpdateOptions) findKept(ctx context.Context, listed []etcd.Member) []kep
 
 // findUnfinishedRun returns a run on a member that has not ended, by the stores or by its host; or "". The host of a
 // member that has left is often gone, so no answer is no reason to keep it.
-func (o UpdateOptions) findUnfinishedRun(ctx context.Context, m config.Member) string {
+func (o updateOptions) findUnfinishedRun(ctx context.Context, m config.Member) string {
 	for _, h := range o.Holds {
 		if h.Member == m.Name {
 			return h.Run

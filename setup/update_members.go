@@ -102,7 +102,7 @@ func (s survey) hostOf(v foundMember) (host config.Host, localOn string) {
 	return "local", ""
 }
 
-// setLayout gives a member the directories and the service that were seen. A person's own commands stay.
+// setLayout gives a member the directories and the service that were seen. The operator's own commands stay.
 func (m foundMember) setLayout(to *config.Member) {
 	if !m.complete() {
 		return
@@ -129,7 +129,7 @@ const releasedSearch = "pgrep --ns $$ --nslist pid "
 var repeatedStart = regexp.MustCompile(`(?s)^(cd (?:'[^']*'|\S+) && exec )('/[^']*'|/\S+)( .*)$`)
 
 // withProgramOf returns the configured start command with the etcd program of the one that was seen. Its flags stay,
-// because a person may have edited them.
+// because the operator may have edited them.
 func withProgramOf(seen, configured string) string {
 	now, was := repeatedStart.FindStringSubmatch(seen), repeatedStart.FindStringSubmatch(configured)
 	if now == nil || was == nil || !strings.HasPrefix(path.Base(was[2]), "etcd") {

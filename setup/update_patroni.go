@@ -19,7 +19,7 @@ import (
 )
 
 // findScopes returns the scopes in which nodes have registered.
-func (o UpdateOptions) findScopes(ctx context.Context, client *etcd.Client) ([]foundScope, error) {
+func (o updateOptions) findScopes(ctx context.Context, client *etcd.Client) ([]foundScope, error) {
 	kubernetes := first(o.Cluster.KubernetesPrefixes())
 	if kubernetes != "" {
 		kubernetes = strings.TrimSuffix(kubernetes, "/") + "/"
@@ -32,8 +32,8 @@ func (o UpdateOptions) findScopes(ctx context.Context, client *etcd.Client) ([]f
 }
 
 // updateScopes adds the scopes and nodes that have registered. A node that is not registered may be the stopped
-// primary, so it is removed only together with the member on its machine, or if a person names it.
-func (u *Update) updateScopes(o UpdateOptions, found []foundScope, gone []config.Member,
+// primary, so it is removed only together with the member on its machine, or if the operator names it.
+func (u *Update) updateScopes(o updateOptions, found []foundScope, gone []config.Member,
 	isSame func(a, b string) bool) error {
 	found = slices.Clone(found)
 	for i, a := range o.Cluster.Agents {

@@ -79,7 +79,7 @@ func TestUpdate(t *testing.T) {
 					t.Fatalf("%v\n%s", err, file)
 				}
 				schematest.MustPass(file)
-				o := UpdateOptions{Cluster: cfg.Clusters["dcs"], HasEndpoints: true, Forget: c.forget}
+				o := updateOptions{Cluster: cfg.Clusters["dcs"], HasEndpoints: true, Forget: c.forget}
 				return o.compare(file, s, func(a, b string) bool { return a == b })
 			}
 			u, err := compare([]byte(fileWithMembers()))

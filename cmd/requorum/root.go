@@ -83,7 +83,7 @@ func addCommands(env *wiring.Env, root *cobra.Command) {
 			monitor.NewNotifyCommand(env), drill.NewDrillCommand(env), drill.NewDrillsCommand(env),
 			monitor.NewSchedulesCommand(env)}},
 		{"setup", "Set up:", []*cobra.Command{
-			setup.NewInitCommand(env), setup.NewConfigCommand(env), setup.NewKeygenCommand(env.App),
+			setup.NewInitCommand(env), setup.NewConfigCommand(env), setup.NewKeygenCommand(env),
 			setup.NewDemoCommand(env), newVersionCommand(env.App)}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.id, Title: g.title})

@@ -58,7 +58,7 @@ func Read(path string) (*File, error) {
 		if old, ok := strings.CutPrefix(line, replacesComment); ok {
 			next.replaces = append(next.replaces, old)
 		} else if date, ok := strings.CutPrefix(line, createdComment); ok {
-			next.created, _ = time.Parse(time.RFC3339, date) // a person may have written anything
+			next.created, _ = time.Parse(time.RFC3339, date) // the operator may have written anything
 		} else if ids, err := archive.ParseIdentities([]byte(line)); err == nil {
 			next.Identity, next.Recipient = ids[0], archive.RecipientOf(ids[0])
 			f.Keys, next = append(f.Keys, next), Key{}

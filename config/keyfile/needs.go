@@ -17,15 +17,15 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// A KeyUser is one that may use an identity file.
+// A KeyUser is a cluster that may use an identity file.
 type KeyUser struct {
 	IdentityFile string
 	Recipients   []string
 	Open         func(context.Context) (*repository.Repository, error)
 }
 
-// A user is a cluster that has the identity file.
-type user struct {
+// An openUser is a cluster that has the identity file, with its stores.
+type openUser struct {
 	recipients []string
 	repo       *repository.Repository
 }
@@ -41,7 +41,7 @@ type KeyNeed struct {
 	Needed  bool     `json:"needed"`           // also if a store could not be read, or is not recognised
 }
 
-// String describes the need for a person.
+// String describes the need for the operator.
 func (n KeyNeed) String() string {
 	var stored []string
 	if n.Backups > 0 {
@@ -71,7 +71,7 @@ func (n *KeyNeed) addStores(names ...string) {
 // newest key that opens it. A key also counts as needed if a store cannot be read, or may not be the one that was
 // written to; the error names that store. If the stores of a cluster cannot be opened, Needs returns only the error.
 func (f *File) Needs(ctx context.Context, clusters []KeyUser) ([]KeyNeed, error) {
-	var users []user
+	var users []openUser
 	for _, cl := range clusters {
 		if !disk.IsSameFile(cl.IdentityFile, f.Path) {
 			continue
@@ -80,7 +80,7 @@ func (f *File) Needs(ctx context.Context, clusters []KeyUser) ([]KeyNeed, error)
 		if err != nil {
 			return nil, err
 		}
-		users = append(users, user{cl.Recipients, repo})
+		users = append(users, openUser{cl.Recipients, repo})
 	}
 	needs := make([]KeyNeed, len(f.Keys))
 	var errs []error
@@ -98,19 +98,19 @@ func (f *File) Needs(ctx context.Context, clusters []KeyUser) ([]KeyNeed, error)
 		needs[i].Needed = err != nil || n.Backups+n.Streams+len(n.Clusters) > 0
 	}
 	needs = needs[:len(needs)-1]
-	var doubts []error
+	var unknown []error
 	for i := range needs {
 		if !needs[i].Needed {
-			doubt := recogniseStores(ctx, users, f.Keys[i+1])
-			needs[i].Needed, doubts = doubt != nil, append(doubts, doubt)
+			unrecognised := recogniseStores(ctx, users, f.Keys[i+1])
+			needs[i].Needed, unknown = unrecognised != nil, append(unknown, unrecognised)
 		}
 	}
-	return needs, errors.Join(append(doubts, err)...)
+	return needs, errors.Join(append(unknown, err)...)
 }
 
 // recogniseStores returns an error unless every store was written to before the key successor was made. Any other store
 // can be the mount point of a missing disk, even if it has backups by now.
-func recogniseStores(ctx context.Context, users []user, successor Key) error {
+func recogniseStores(ctx context.Context, users []openUser, successor Key) error {
 	if successor.created.IsZero() {
 		return fmt.Errorf("the stores cannot be recognised, because no line %q stands above the key %s",
 			createdComment+"TIME", successor.Recipient)
@@ -131,7 +131,7 @@ func recogniseStores(ctx context.Context, users []user, successor Key) error {
 	return errors.Join(errs...)
 }
 
-// countBackups includes the backups that are restored only when a person names them.
+// countBackups includes the backups that are restored only when the operator names them.
 func (f *File) countBackups(ctx context.Context, repo *repository.Repository, needs []KeyNeed) error {
 	h := history.Load(ctx, repo)
 	errs := []error{h.SnapsErr}

@@ -36,7 +36,7 @@ needed for backups is switched off.`,
 		Args: env.ExactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !cmd.Flags().Changed("file") {
-				to = chooseRecoveredFile(env.App)
+				to = setup.ChooseRecoveredFile(env.Operator)
 			}
 			return runConfigRecover(cmd.Context(), env, args[0], from, to)
 		},
@@ -62,7 +62,7 @@ func runConfigRecover(ctx context.Context, env *wiring.Env, name string, from wi
 	if err != nil {
 		return err
 	}
-	got, err := setup.Recover(ctx, t.Cluster, t.RecoverRequest(to))
+	got, err := setup.Recover(ctx, t.Cluster, env.RecoverRequest(to))
 	if err == nil {
 		err = writeRecovered(env.App, got, to)
 	}
@@ -82,18 +82,6 @@ func runConfigRecover(ctx context.Context, env *wiring.Env, name string, from wi
 	}
 	got.WarnOfOutdatedKey(env.Operator, to)
 	return err
-}
-
-// chooseRecoveredFile returns the file to write without --file. It leaves the configuration of a service alone.
-func chooseRecoveredFile(a *cli.App) string {
-	const here = "requorum.yaml"
-	file := setup.RecoveredFile()
-	if _, err := os.Lstat(file); err != nil || file == here || os.Getenv(config.FileVariable) != "" {
-		return file
-	}
-
-	a.PrintNote("warning: %s exists, so ./%s is written, and counts instead while you are in this directory", file, here)
-	return here
 }
 
 // writeRecovered writes a configuration to stdout if to is "-", and otherwise to that file, with its keys.

@@ -5,20 +5,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io/fs"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/cluster"
-	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
-	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/setup"
 )
@@ -29,13 +23,12 @@ type initFlags struct {
 	encrypt            bool
 	shareSecrets, cron bool
 	dailyCheck         bool
-	pods               *config.StatefulSet
-	hasServerCert      bool // the certificate was taken from the pods, and is etcd's own
+	pods               config.StatefulSet
 	dataDir, sshUser   string
 }
 
 func NewInitCommand(env *wiring.Env) *cobra.Command {
-	f := initFlags{pods: &config.StatefulSet{}}
+	var f initFlags
 	cmd := &cobra.Command{
 		Use:   "init [CLUSTER]",
 		Short: "Write the configuration for the etcd here, and take the first backup",
@@ -89,19 +82,14 @@ it with another CLUSTER name. Both clusters then share the stores and key files,
 	return cmd
 }
 
-// initialized is the JSON contract of init.
-type initialized struct {
-	File    string `json:"file"`
-	KeyFile string `json:"key_file,omitempty"`
-	Signer  string `json:"signer"`
-	Cluster string `json:"cluster"`
-	Backup  string `json:"backup"`
-	Restore bool   `json:"restore"` // the file names all members, so that a restore can be planned
-	Service bool   `json:"service"` // the service is enabled, and works
-	Timer   bool   `json:"timer"`   // the daily check is enabled
-	Changed bool   `json:"changed"` // false if everything was set up before
-
-	Distribution kube.Distribution `json:"distribution,omitempty"` // that restores the cluster
+func (f *initFlags) addStatefulSet(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.pods.Name, "statefulset", "", "the members are the pods of the StatefulSet `NAMESPACE/NAME`")
+	flags.StringVar(&f.pods.Image, "image", "requorum:latest", "with --statefulset: `IMAGE` of this requorum")
+	flags.StringVar((*string)(&f.pods.Kubeconfig), "kubeconfig", "", "with --statefulset: the kubeconfig `FILE`")
+	flags.StringVar(&f.pods.Context, "context", "", "with --statefulset: `NAME` of the kubectl context")
+	flags.StringArrayVar(&f.pods.Flags, "etcd-flag", nil,
+		"with --statefulset: a `FLAG` of etcd that its template does not show; may be repeated")
 }
 
 func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) error {
@@ -112,196 +100,41 @@ func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) err
 	if err := env.UseEnvironment(env.ConfigFile); err != nil {
 		return err
 	}
-
-	if cfg := loadToExtend(env, name); cfg != nil {
-		return initAnother(ctx, env, cfg, name, f)
-	}
-	if _, err := os.Lstat(env.ConfigFile); !errors.Is(err, fs.ErrNotExist) {
-		return initAgain(ctx, env, name, f)
-	}
-
-	isNamed := name != "" || f.Path != ""
-	name = cmp.Or(name, config.FoundCluster)
-	if err := f.validate(cli.IsTerminal(env.In)); err != nil {
-		return err
-	}
-	found, undo, err := inspectForInit(ctx, env, nil, name, &f)
-	defer undo()
-	if err != nil {
-		return err
-	}
-	if err := askForInit(ctx, env.App, &f); err != nil {
-		return err
-	}
-	if err := f.CompleteURLs(); err != nil {
-		return err
-	}
-	if err := tryStores(ctx, f.Stores); err != nil {
-		return err
-	}
-	if !isNamed {
-		if name, err = chooseName(ctx, env, &f); err != nil {
-			return err
-		}
-	}
-
-	d := found.Draft(f.ConfigFlags(name), cluster.Hostname())
-	d.IsForCron = f.cron
-	cfg, err := config.FromFlags(d.Flags)
-	if err != nil {
-		return err
-	}
-	if os.Geteuid() != 0 { // the default is for root
-		d.SpoolDir = string(cfg.SpoolDir)
-	}
-	if err := d.FindMountedStores(ctx); err != nil {
+	mode := setup.FindInitMode(env.ConfigFile, name)
+	if err := f.complete(env, mode, name); err != nil {
 		return err
 	}
 
-	if err := savePassword(env.App, &d, "requorum.password"); err != nil {
-		return err
-	}
-	if err := provideKeys(env.App, &d, f); err != nil {
-		return err
-	}
-	if err := disk.WriteNew(env.ConfigFile, []byte(d.Text())); err != nil {
-		return err
-	}
-	env.PrintNote("wrote %s (%s)", env.ConfigFile, d.DescribeNames())
-	return finishInit(ctx, env, d, f)
+	t := initTerminal{readinessTerminal: readinessTerminal{Env: env}, flags: f}
+	result, err := setup.Init(ctx, env.Session, f.request(env, name), t, t)
+	return initReport{InitResult: result, app: env.App, flags: f, mode: mode}.print(ctx, err)
 }
 
-// inspectForInit completes the flags, and finds their cluster. cfg is the configuration that gets the cluster, or nil.
-// The caller calls undo when it ends, also after an error.
-func inspectForInit(ctx context.Context, env *wiring.Env, cfg *config.Config, name string,
-	f *initFlags) (found *setup.FoundCluster, undo func(), err error) {
-	if err := errors.Join(env.ReadEtcdctl(&f.SourceFlags, name), f.CompleteURLs()); err != nil {
-		return nil, func() {}, err
+// request returns what the flags ask for.
+func (f *initFlags) request(env *wiring.Env, name string) setup.InitRequest {
+	r := setup.InitRequest{Source: f.Source, File: env.ConfigFile, Name: name, Load: env.Load, Encrypt: f.encrypt,
+		DataDir: f.dataDir, SSHUser: f.sshUser, Cron: f.cron, DailyCheck: f.dailyCheck,
+		IsInteractive: cli.IsTerminal(env.In), IsBrief: isBrief(env.App)}
+	if f.pods.Name != "" {
+		r.StatefulSet = new(f.pods)
 	}
-	if undo, err = readStatefulSet(ctx, env.App, f); err != nil {
-		return nil, undo, err
-	}
-	asked := f.ConfigFlags(name)
-	asked.StatefulSet = f.pods
-	found, err = setup.Inspect(ctx, env.Session, asked,
-		setup.Search{DataDir: f.dataDir, SSHUser: f.sshUser, Configured: cfg})
-	if err != nil {
-		return nil, undo, f.askForClientCert(err)
-	}
-	env.PrintNote("%s", found)
-
-	return found, undo, refusePlainPassword(found.Draft(asked, cluster.Hostname()), f.Endpoints,
-		"repeat this with --endpoints")
+	return r
 }
 
-// refusePlainPassword returns an error if init would configure members that get the password unencrypted. Only the user
-// can allow that, by naming them. how is the way to do so, and is followed by the endpoints.
-func refusePlainPassword(d setup.Draft, chosen []string, how string) error {
-	withheld := d.WithheldURLs(chosen)
-	if len(withheld) == 0 {
-		return nil
-	}
-	return message.Usage("nothing was written: the other members serve http, so etcd's password would cross the network "+
-		"unencrypted. Give them https URLs, or, to allow it, %s %s", how,
-		strings.Join(slices.Concat(d.Endpoints, withheld), ","))
-}
-
-// finishInit continues after the files of a draft are written.
-func finishInit(ctx context.Context, env *wiring.Env, d setup.Draft, f initFlags) error {
-	result := initialized{File: env.ConfigFile, Cluster: d.Cluster, Restore: d.Complete(), Changed: true,
-		Distribution: d.Distribution()}
-	if len(d.Signers) > 0 {
-		result.Signer = string(d.Signers[0])
-	}
-	if d.IdentityFile == keyName {
-		result.KeyFile = keyPath(env.App)
-		env.PrintNote("IMPORTANT: Copy %s to a safe place, away from this machine and the backups. Without it, the "+
-			"backups cannot be decrypted. To restore on another machine, you need only %[1]s and the backups.",
-			result.KeyFile)
-	}
-	if warning := d.Warning(); warning != "" {
-		env.PrintNote("warning: %s", warning)
-	}
-	for _, further := range d.FurtherClusters() {
-		env.PrintNote("Kubernetes also needs %s. To add that cluster afterwards:\n  %sinit %s", further.Description,
-			env.CommandPrefix(), message.QuoteCommand(further.Init...))
-	}
-	if d.IsDead() {
-		if err := createServiceDirs(env, d.Cluster); err != nil {
-			return err
-		}
-		if err := protectAdopted(ctx, env, d.Cluster); err != nil {
-			return err
-		}
-
-		next := "Next:"
-		if !d.Complete() && d.Distribution() == "" {
-			next = "Complete the members in " + env.ConfigFile + ", as its comment says. Then:"
-		}
-		env.PrintNote("etcd does not serve here, so no backup was taken. %s %srepair %s", next, env.CommandPrefix(),
-			d.Cluster)
-		if f.cron || setup.ServiceFor(env.ConfigFile) != nil {
-			env.PrintNote("Afterwards: %s", repeatInit(env.App, d.Cluster, f))
-		}
-		if env.JSON() {
-			return env.PrintResult(result, cli.CodeError{Code: exitcode.Partly})
-		}
-		return cli.CodeError{Code: exitcode.Partly}
+// complete checks the flags, and completes their URLs. A cluster that is not configured yet gets etcdctl's variables.
+func (f *initFlags) complete(env *wiring.Env, mode setup.InitMode, name string) error {
+	if mode == setup.InitAgain {
+		return f.CompleteURLs()
 	}
 
-	if d.StoresOnlyBesideEtcd(ctx) {
-		env.PrintNote("Caution: the backups are on the same disk as etcd's data. If that disk fails, you lose both. "+
-			"To be safe, add a store on another machine to %s.", env.ConfigFile)
-	}
-	return firstBackup(ctx, env, result, f)
-}
-
-// validate returns an error if flags contradict each other, or if a flag is missing and there is no terminal for the
-// question.
-func (f *initFlags) validate(terminal bool) error {
-	switch err := f.refuseTwoEncryptions(); {
-	case err != nil, terminal:
-		return err
-	case len(f.Stores) == 0:
+	hasRecipients, mustBeComplete := len(f.Recipients) > 0, mode == setup.InitNew && !cli.IsTerminal(env.In)
+	switch {
+	case f.encrypt && f.Unencrypted, hasRecipients && (f.encrypt || f.Unencrypted):
+		return message.Usage("give one of --encrypt, --unencrypted and --recipient")
+	case mustBeComplete && len(f.Stores) == 0:
 		return message.Usage("where to store backups? There is no terminal to ask on, so give --store")
-	case !f.choosesEncryption():
+	case mustBeComplete && !f.encrypt && !f.Unencrypted && !hasRecipients:
 		return message.Usage("encrypt backups? There is no terminal to ask on, so give --encrypt or --unencrypted")
 	}
-	return nil
-}
-
-func (f *initFlags) refuseTwoEncryptions() error {
-	if f.encrypt && f.Unencrypted || len(f.Recipients) > 0 && (f.encrypt || f.Unencrypted) {
-		return message.Usage("give one of --encrypt, --unencrypted and --recipient")
-	}
-	return nil
-}
-
-// choosesEncryption reports whether a flag decides about encryption.
-func (f *initFlags) choosesEncryption() bool {
-	return f.encrypt || f.Unencrypted || len(f.Recipients) > 0
-}
-
-// askForInit asks the questions that no flag answers.
-func askForInit(ctx context.Context, a *cli.App, f *initFlags) error {
-	if len(f.Stores) == 0 {
-		answer, err := a.Ask(ctx, "Where to store backups? Best on another machine.\nDirectory or s3://BUCKET/PREFIX: ")
-		if err != nil {
-			return err
-		}
-		if answer == "" {
-			return message.Usage("nothing was written: init needs a place for backups")
-		}
-		f.Stores = []string{answer}
-	}
-	if f.choosesEncryption() {
-		return nil
-	}
-	answer, err := a.Ask(ctx, "Backups contain all secrets in etcd. Encrypt them with a new key? [Y/n] ")
-	if err != nil {
-		return err
-	}
-	f.Unencrypted = strings.HasPrefix(strings.ToLower(answer), "n")
-	f.encrypt = !f.Unencrypted
-	return nil
+	return errors.Join(env.ReadEtcdctl(&f.SourceFlags, cmp.Or(name, config.FoundCluster)), f.CompleteURLs())
 }

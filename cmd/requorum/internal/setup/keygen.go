@@ -1,23 +1,17 @@
 package setup
 
 import (
-	"errors"
 	"fmt"
-	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/config"
-	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/archive"
-	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/setup"
 )
 
-func NewKeygenCommand(a *cli.App) *cobra.Command {
+func NewKeygenCommand(env *wiring.Env) *cobra.Command {
 	var to, identity string
 	var signing bool
 	cmd := &cobra.Command{
@@ -31,29 +25,26 @@ With --signing it is an ed25519 key that signs backups or the reports of drills,
 drill_signing_key_file: the secret half in FILE, the public half in FILE.pub, both as openssl has them. It prints
 the public half, for "signers". Commands without a configuration take the signers from --identity-file, and
 a rebuilt machine takes its signing key from there.`,
-		Args: a.ExactArgs(),
+		Args: env.ExactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if signing {
 				if !cmd.Flags().Changed("file") {
 					to = "requorum-drills.key"
 				}
-				return createSigningPair(a, to, identity)
+				return createSigningPair(env, to, identity)
 			}
 			if identity != "" {
 				return message.Usage("--identity-file needs --signing; -f FILE names the file for a new identity")
 			}
-			key, err := archive.NewKeyPair()
+			recipient, err := setup.CreateIdentity(to)
 			if err != nil {
 				return err
 			}
-			if err := disk.WriteNew(to, identityFile(key)); err != nil {
-				return err
+			if env.JSON() {
+				return env.PrintJSON(map[string]string{"recipient": recipient, "file": to})
 			}
-			if a.JSON() {
-				return a.PrintJSON(map[string]string{"recipient": key.Recipient, "file": to})
-			}
-			a.PrintNote("the identity is in %s; keep a copy far from the backups", to)
-			fmt.Fprintln(a.Out, key.Recipient)
+			env.PrintNote("the identity is in %s; keep a copy far from the backups", to)
+			fmt.Fprintln(env.Out, recipient)
 			return nil
 		},
 	}
@@ -64,47 +55,16 @@ a rebuilt machine takes its signing key from there.`,
 	return cmd
 }
 
-// identityFile returns the content of the file for a new key.
-func identityFile(key archive.KeyPair) []byte {
-	return fmt.Appendf(nil, "# created: %s\n# recipient: %s\n%s\n", time.Now().UTC().Format(time.RFC3339),
-		key.Recipient,
-		key.Identity)
-}
-
-// createSigningPair makes a key that signs. Unless identity is "", that file names its public half.
-func createSigningPair(a *cli.App, to, identity string) error {
-	if identity != "" {
-		if _, err := archive.ReadIdentities(identity); err != nil {
-			return message.Usage("--identity-file: %v", err)
-		}
-	}
-	signer, err := drills.NewSigner()
+func createSigningPair(env *wiring.Env, to, identity string) error {
+	signer, err := setup.CreateSigningPair(env.Operator, to, identity)
 	if err != nil {
 		return err
 	}
-	private, err := signer.PEM()
-	if err != nil {
-		return err
+	if env.JSON() {
+		return env.PrintJSON(map[string]string{"public_key": string(signer), "file": to, "public_file": to + ".pub"})
 	}
-	public, err := signer.Public().PEM()
-	if err != nil {
-		return err
-	}
-	if err := disk.WriteNew(to, private); err != nil {
-		return err
-	}
-	if err := disk.WriteNew(to+".pub", public); err != nil {
-		return errors.Join(err, os.Remove(to))
-	}
-	if identity != "" {
-		recordSigner(a, identity, setup.SigningKey{Signer: config.Signer(signer.Public().String()), PEM: private})
-	}
-	if a.JSON() {
-		return a.PrintJSON(map[string]string{"public_key": signer.Public().String(), "file": to,
-			"public_file": to + ".pub"})
-	}
-	a.PrintNote("the signing key is in %s, its public half in %s.pub; give the latter to those who check "+
+	env.PrintNote("the signing key is in %s, its public half in %s.pub; give the latter to those who check "+
 		"reports", to, to)
-	fmt.Fprintln(a.Out, signer.Public())
+	fmt.Fprintln(env.Out, signer)
 	return nil
 }

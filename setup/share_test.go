@@ -51,12 +51,12 @@ func TestHandover(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			plan := func() (handover, error) {
+			plan := func() (sharing, error) {
 				cfg, err := config.Load(file, os.LookupEnv)
 				if err != nil {
 					t.Fatal(err)
 				}
-				return planHandover(t.Context(), cfg, cfg.Clusters["dcs"], nil)
+				return planSharing(t.Context(), cfg, cfg.Clusters["dcs"], nil)
 			}
 			h, err := plan()
 			if c.refusal != "" {

@@ -18,19 +18,20 @@ import (
 	"github.com/requorum/requorum/restore/local"
 )
 
-// A machine has etcd servers, and finds out which of them an endpoint or a member means.
-type machine struct {
+// hostServers are the etcd servers of one machine. Its methods find the server that an endpoint or a member means.
+type hostServers struct {
 	servers    []local.Server
 	containers map[string]Container // by name
 }
 
-// thisMachine returns the servers that find returns. Those of an engine elsewhere count only if there are no others.
-func thisMachine(ctx context.Context, find func(context.Context) ([]local.Server, error)) (machine, error) {
+// findLocalServers returns the servers that find returns. Those of an engine elsewhere count only if there are no
+// others.
+func findLocalServers(ctx context.Context, find func(context.Context) ([]local.Server, error)) (hostServers, error) {
 	servers, err := find(ctx)
 	if err != nil {
-		return machine{}, err
+		return hostServers{}, err
 	}
-	m := machine{servers: servers}
+	m := hostServers{servers: servers}
 	if m.containers, err = describeContainers(ctx, servers); err != nil {
 		return m, err
 	}
@@ -41,15 +42,15 @@ func thisMachine(ctx context.Context, find func(context.Context) ([]local.Server
 	return m, nil
 }
 
-func (h machine) containerOf(s local.Server) Container { return h.containers[s.Service.Docker] }
+func (h hostServers) containerOf(s local.Server) Container { return h.containers[s.Service.Docker] }
 
-// endpointOf returns what a person gives as --endpoints to choose a server.
-func (h machine) endpointOf(s local.Server) string {
+// endpointOf returns what the operator gives as --endpoints to choose a server.
+func (h hostServers) endpointOf(s local.Server) string {
 	return cmp.Or(h.containerOf(s).Endpoint, clientURLs(s)[0])
 }
 
 // endpointsOf returns the URLs at which a server is asked.
-func (h machine) endpointsOf(s local.Server) []string {
+func (h hostServers) endpointsOf(s local.Server) []string {
 	if c := h.containerOf(s); c.ClientURL != "" {
 		return []string{c.ClientURL}
 	}
@@ -57,8 +58,8 @@ func (h machine) endpointsOf(s local.Server) []string {
 }
 
 // findContainers returns the containers that endpoints lead to, and the endpoints with their client URLs. An address
-// that stays the same becomes the container's client URL, because the person knows that it works.
-func (h machine) findContainers(endpoints []string) (names, urls []string) {
+// that stays the same becomes the container's client URL, because the operator knows that it works.
+func (h hostServers) findContainers(endpoints []string) (names, urls []string) {
 	urls = slices.Clone(endpoints)
 	for i, endpoint := range endpoints {
 		for _, s := range h.servers {
@@ -82,7 +83,7 @@ func (h machine) findContainers(endpoints []string) (names, urls []string) {
 
 // around returns the servers that can be in one cluster with some containers, these first. Without any, it leaves out
 // all servers whose URLs have no meaning on the machine.
-func (h machine) around(names []string) machine {
+func (h hostServers) around(names []string) hostServers {
 	var named, others []local.Server
 	for _, s := range h.servers {
 		c := h.containerOf(s)
@@ -94,11 +95,11 @@ func (h machine) around(names []string) machine {
 			others = append(others, s)
 		}
 	}
-	return machine{append(named, others...), h.containers}
+	return hostServers{append(named, others...), h.containers}
 }
 
 // assign records which server a member is, and reports whether there is one.
-func (h machine) assign(m *foundMember) bool {
+func (h hostServers) assign(m *foundMember) bool {
 	at := slices.IndexFunc(h.servers, m.isRunBy)
 	if at >= 0 {
 		h.assignTo(m, h.servers[at])
@@ -106,7 +107,7 @@ func (h machine) assign(m *foundMember) bool {
 	return at >= 0
 }
 
-func (h machine) assignTo(m *foundMember, s local.Server) {
+func (h hostServers) assignTo(m *foundMember, s local.Server) {
 	m.runBy(s)
 	if m.container = h.containerOf(s); m.container.ClientURL != "" {
 		m.ClientURLs = append([]string{m.container.ClientURL}, m.ClientURLs...)
@@ -114,7 +115,7 @@ func (h machine) assignTo(m *foundMember, s local.Server) {
 }
 
 // unassigned returns the servers that are none of the members.
-func (h machine) unassigned(members []foundMember) []local.Server {
+func (h hostServers) unassigned(members []foundMember) []local.Server {
 	return slices.DeleteFunc(slices.Clone(h.servers), func(s local.Server) bool {
 		return slices.ContainsFunc(members, func(m foundMember) bool {
 			return m.service.Docker == s.Service.Docker && m.isRunBy(s)
@@ -127,7 +128,7 @@ func (c *FoundCluster) assignStopped(ctx context.Context, names []string) error 
 	if !slices.ContainsFunc(c.members, func(m foundMember) bool { return m.flags == nil }) {
 		return nil
 	}
-	here, err := thisMachine(ctx, local.Installed)
+	here, err := findLocalServers(ctx, local.Installed)
 	if err != nil {
 		return err
 	}
@@ -154,7 +155,7 @@ func (c *FoundCluster) noteMissingContainers() {
 }
 
 // withClientURLs returns the servers as if each container advertised its client URL, too.
-func (h machine) withClientURLs() []local.Server {
+func (h hostServers) withClientURLs() []local.Server {
 	servers := slices.Clone(h.servers)
 	for i, s := range servers {
 		if c := h.containerOf(s); c.ClientURL != "" {
@@ -166,7 +167,7 @@ func (h machine) withClientURLs() []local.Server {
 }
 
 // asMembers returns containers as far as a connection to them needs a member.
-func (h machine) asMembers(names []string) (members []config.Member) {
+func (h hostServers) asMembers(names []string) (members []config.Member) {
 	for _, name := range names {
 		members = append(members, config.Member{Name: name, Host: hostapi.HostLocal,
 			ClientURL: config.URL(h.containers[name].ClientURL), Service: config.Service{Docker: name}})
@@ -175,7 +176,7 @@ func (h machine) asMembers(names []string) (members []config.Member) {
 }
 
 // refuseClosed returns an error if the etcd of a container cannot be reached from outside.
-func (h machine) refuseClosed(names []string) error {
+func (h hostServers) refuseClosed(names []string) error {
 	for _, s := range h.servers {
 		isOpen := func(u string) bool { return !network.IsLoopbackURL(u) }
 		if c := h.containerOf(s); slices.Contains(names, s.Service.Docker) && !c.Network.IsHost && s.Flags.Complete &&
@@ -187,9 +188,9 @@ func (h machine) refuseClosed(names []string) error {
 	return nil
 }
 
-// choosable returns the servers among which a person must choose. Of the containers of one cluster it keeps one that
-// has data.
-func (h machine) choosable() []local.Server {
+// choosable returns the servers among which the operator must choose. Of the containers of one cluster it keeps one
+// that has data.
+func (h hostServers) choosable() []local.Server {
 	var preferred, empty []local.Server
 	for _, s := range h.servers {
 		switch {

@@ -9,12 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/setup"
 )
 
 // This file has what init writes beside the configuration, and what it tests before.
@@ -30,7 +28,7 @@ func tryStores(ctx context.Context, urls []string) error {
 	}
 
 	var causes []string
-	for _, p := range setup.ProbeStores(ctx, cfg) {
+	for _, p := range ProbeStores(ctx, cfg) {
 		causes = append(causes, strings.TrimSuffix(p.What+"\n  "+p.Advice, "\n  "))
 	}
 	switch {
@@ -43,12 +41,12 @@ func tryStores(ctx context.Context, urls []string) error {
 }
 
 // savePassword writes the password of a draft, if it has one, to a file with this name beside the configuration.
-func savePassword(a *cli.App, d *setup.Draft, name string) error {
+func (r *initRun) savePassword(d *Draft, name string) error {
 	if d.Password == "" {
 		return nil
 	}
 
-	d.PasswordFile = filepath.Join(filepath.Dir(a.ConfigFile), name)
+	d.PasswordFile = filepath.Join(filepath.Dir(r.File), name)
 	if saved, err := disk.ReadFile(d.PasswordFile); err == nil && string(saved) == d.Password {
 		return nil
 	}
@@ -59,35 +57,35 @@ func savePassword(a *cli.App, d *setup.Draft, name string) error {
 	if err := disk.WriteNew(d.PasswordFile, []byte(d.Password)); err != nil {
 		return err
 	}
-	a.PrintNote("wrote the password to %s", d.PasswordFile)
+	r.note("wrote the password to %s", d.PasswordFile)
 	return nil
 }
 
-// keyName is the name of a new identity, beside the configuration.
-const keyName = "requorum.key"
+// identityName is the name of a new identity, beside the configuration.
+const identityName = "requorum.key"
 
-func keyPath(a *cli.App) string { return filepath.Join(filepath.Dir(a.ConfigFile), keyName) }
+func (r *initRun) identityPath() string { return filepath.Join(filepath.Dir(r.File), identityName) }
 
 // provideKeys gives a draft a signing key and, to encrypt, an identity that contains it. It keeps those of an
 // earlier init, because backups may need them.
-func provideKeys(a *cli.App, d *setup.Draft, f initFlags) error {
-	if !f.encrypt {
-		return createNamedSigner(a, d)
+func (r *initRun) provideKeys(d *Draft) error {
+	if !r.Encrypt {
+		return r.createNamedSigner(d)
 	}
 
-	earlier, err := setup.FindEarlierKeys(keyPath(a))
+	earlier, err := findEarlierKeys(r.identityPath())
 	if err != nil {
-		return message.Usage("%s exists and is not overwritten, but it cannot be used: %v", keyPath(a), err)
+		return message.Usage("%s exists and is not overwritten, but it cannot be used: %v", r.identityPath(), err)
 	}
 	if earlier == nil {
-		return createKeys(a, d)
+		return r.createKeys(d)
 	}
 
-	a.PrintNote("using the existing key %s", keyPath(a))
-	d.Recipients, d.IdentityFile = []string{earlier.Recipient}, keyName
+	r.note("using the existing key %s", r.identityPath())
+	d.Recipients, d.IdentityFile = []string{earlier.Recipient}, identityName
 	switch {
 	case len(earlier.Named) == 0:
-		return createNamedSigner(a, d)
+		return r.createNamedSigner(d)
 	case earlier.SigningKey != "":
 		d.SigningKey, d.Signers = filepath.Base(earlier.SigningKey), earlier.Named
 		return nil
@@ -95,52 +93,52 @@ func provideKeys(a *cli.App, d *setup.Draft, f initFlags) error {
 
 	// This machine takes the place of another one, whose backups must stay trusted.
 	if d.Signers = earlier.Named; earlier.Kept.PEM != nil {
-		return saveSigningKey(a, d, earlier.Kept)
+		return r.saveSigningKey(d, earlier.Kept)
 	}
-	key, err := createSigner(a, d)
+	key, err := r.createSigner(d)
 	if err == nil {
-		recordSigner(a, keyPath(a), key)
+		recordSigner(r.session.Operator, r.identityPath(), key)
 	}
 	return err
 }
 
 // createKeys writes a signing key, and an identity that contains it.
-func createKeys(a *cli.App, d *setup.Draft) error {
+func (r *initRun) createKeys(d *Draft) error {
 	pair, err := archive.NewKeyPair()
 	if err != nil {
 		return err
 	}
-	key, err := createSigner(a, d)
+	key, err := r.createSigner(d)
 	if err != nil {
 		return err
 	}
 
-	d.Recipients, d.IdentityFile = []string{pair.Recipient}, keyName
-	return disk.WriteNew(keyPath(a), append(identityFile(pair), key.Comments()...))
+	d.Recipients, d.IdentityFile = []string{pair.Recipient}, identityName
+	return disk.WriteNew(r.identityPath(), append(identityText(pair), key.Comments()...))
 }
 
-// createNamedSigner writes a signing key, and prints its public half, because no identity names it.
-func createNamedSigner(a *cli.App, d *setup.Draft) error {
-	key, err := createSigner(a, d)
+// createNamedSigner writes a signing key, and shows its public half, because no identity names it.
+func (r *initRun) createNamedSigner(d *Draft) error {
+	key, err := r.createSigner(d)
 	if err == nil {
-		printSigner(a, key.Signer)
+		noteSigner(r.session.Operator, key.Signer)
 	}
 	return err
 }
 
 // createSigner writes a new signing key, which becomes the first signer of a draft.
-func createSigner(a *cli.App, d *setup.Draft) (setup.SigningKey, error) {
-	key, err := setup.NewSigningKey()
+func (r *initRun) createSigner(d *Draft) (SigningKey, error) {
+	key, err := newSigningKey()
 	if err != nil {
 		return key, err
 	}
 
 	d.Signers = append([]config.Signer{key.Signer}, d.Signers...)
-	return key, saveSigningKey(a, d, key)
+	return key, r.saveSigningKey(d, key)
 }
 
-func saveSigningKey(a *cli.App, d *setup.Draft, key setup.SigningKey) error {
-	path := setup.SigningKeyPath(a.ConfigFile)
+func (r *initRun) saveSigningKey(d *Draft, key SigningKey) error {
+	path := signingKeyPath(r.File)
 	d.SigningKey = filepath.Base(path)
 	return disk.WriteNew(path, key.PEM)
 }

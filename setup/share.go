@@ -17,72 +17,72 @@ import (
 	"github.com/requorum/requorum/restore/files"
 )
 
-// HandOver gives the service, or cron if service is nil, what it lacks for a cluster. If that includes secrets, it
+// share gives the service, or cron if service is nil, what it lacks for a cluster. If that includes secrets, it
 // first calls confirm with a line for each. After an error of confirm, nothing is changed. stored reads the
 // files of the cluster.
-func HandOver(ctx context.Context, cfg *config.Config, cl *config.Cluster, service *Service,
+func share(ctx context.Context, cfg *config.Config, cl *config.Cluster, service *Service,
 	stored files.Collector,
-	confirm func(receiver string, secrets []string) error) (Handed, error) {
+	confirm func(receiver string, secrets []string) error) (shared, error) {
 	receiver := "cron"
 	if service != nil {
 		receiver = "the service (user " + serviceUser + ")"
 		if err := service.findObstacle(ctx, cfg, cl); err != nil {
-			return Handed{}, fmt.Errorf("the service is not started, because %w", err)
+			return shared{}, fmt.Errorf("the service is not started, because %w", err)
 		}
 	}
-	h, err := planHandover(ctx, cfg, cl, service)
+	sh, err := planSharing(ctx, cfg, cl, service)
 	if err != nil {
-		return Handed{}, err
+		return shared{}, err
 	}
 	if service != nil && cl.HasRemoteFiles() {
-		h.fetched, h.fetchedTo = fetchFiles(ctx, stored), stored.Copies
+		sh.fetched, sh.fetchedTo = fetchFiles(ctx, stored), stored.Copies
 	}
-	if secrets := h.secrets(); len(secrets) > 0 {
+	if secrets := sh.secrets(); len(secrets) > 0 {
 		if err := confirm(receiver, secrets); err != nil {
-			return Handed{}, err
+			return shared{}, err
 		}
 	}
-	if err := h.apply(); err != nil {
-		return Handed{}, err
+	if err := sh.apply(); err != nil {
+		return shared{}, err
 	}
-	return Handed{IsAny: !h.isEmpty(), Variables: h.variables.names()}, nil
+	return shared{isAny: !sh.isEmpty(), variables: sh.variables.names()}, nil
 }
 
-// NameSecrets returns each secret that [HandOver] may give to the service, also the files that do not exist yet. It
+// NameSecrets returns each secret that [share] may give to the service, also the files that do not exist yet. It
 // changes nothing.
 func (s *Service) NameSecrets(ctx context.Context, cfg *config.Config, cl *config.Cluster) (names []string, _ error) {
-	h, err := planHandover(ctx, cfg, cl, s)
+	sh, err := planSharing(ctx, cfg, cl, s)
 	if err != nil {
 		return nil, err
 	}
 
-	for _, store := range slices.Sorted(maps.Keys(h.logins)) {
-		if !h.logins[store].Secret.IsZero() {
+	for _, store := range slices.Sorted(maps.Keys(sh.logins)) {
+		if !sh.logins[store].Secret.IsZero() {
 			names = append(names, "the secret of store "+store)
 		}
 	}
-	for _, name := range h.variables.names() {
-		if h.variables[name].isSecret {
+	for _, name := range sh.variables.names() {
+		if sh.variables[name].isSecret {
 			names = append(names, "the variable "+name)
 		}
 	}
 
-	paths := slices.Concat(h.lockedOut, setting.Texts(cl.Files))
-	for _, f := range h.files {
+	paths := slices.Concat(sh.lockedOut, setting.Texts(cl.Files))
+	for _, f := range sh.files {
 		paths = append(paths, f.Path)
 	}
 	return append(names, slices.Compact(slices.Sorted(slices.Values(paths)))...), nil
 }
 
-// Handed is what the service or cron has lacked.
-type Handed struct {
-	IsAny     bool
-	Variables []string // the names of those that are in [config.EnvironmentFile] now
+// shared describes what the service or cron has lacked.
+type shared struct {
+	isAny     bool
+	variables []string // the names of those that are in [config.EnvironmentFile] now
 }
 
-// A handover is what a service or cron lacks to work with a configuration that works in the shell of a person. It never
-// includes access to SSH, Docker or the API of Kubernetes.
-type handover struct {
+// A sharing is what a service or cron lacks to work with a configuration that works in the shell of the operator. It
+// never includes access to SSH, Docker or the API of Kubernetes.
+type sharing struct {
 	configFile string
 	logins     map[string]setting.Login // by store
 	variables  variables
@@ -94,17 +94,17 @@ type handover struct {
 	fetchedTo disk.Copies
 }
 
-// planHandover finds out what must be handed over for a cluster, and changes nothing. service is nil for cron, which
+// planSharing finds out what must be shared for a cluster, and changes nothing. service is nil for cron, which
 // runs as the same user.
-func planHandover(ctx context.Context, cfg *config.Config, cl *config.Cluster, service *Service) (handover, error) {
-	h := handover{configFile: cfg.File, service: service, logins: map[string]setting.Login{}}
-	authorities, err := h.planLogins(ctx, cfg, cl)
+func planSharing(ctx context.Context, cfg *config.Config, cl *config.Cluster, service *Service) (sharing, error) {
+	sh := sharing{configFile: cfg.File, service: service, logins: map[string]setting.Login{}}
+	authorities, err := sh.planLogins(ctx, cfg, cl)
 	if err != nil {
-		return h, err
+		return sh, err
 	}
 	files := append(cfg.ConnectionFiles(cl), authorities...)
 	if service == nil {
-		return h, nil
+		return sh, nil
 	}
 	if !cl.HasRemoteFiles() && len(cl.Recipients) > 0 {
 		for _, path := range cl.Files {
@@ -113,17 +113,17 @@ func planHandover(ctx context.Context, cfg *config.Config, cl *config.Cluster, s
 			}
 		}
 	}
-	h.lockedOut = service.findLockedOut(ctx, cfg)
-	h.files = chooseCopies(files, func(path string) bool {
-		return !slices.Contains(h.lockedOut, path) && !service.canRead(ctx, path)
+	sh.lockedOut = service.findLockedOut(ctx, cfg)
+	sh.files = chooseCopies(files, func(path string) bool {
+		return !slices.Contains(sh.lockedOut, path) && !service.canRead(ctx, path)
 	})
-	h.files = slices.DeleteFunc(h.files, func(f config.NamedFile) bool { return h.copies().Has(f.Path) })
-	return h, nil
+	sh.files = slices.DeleteFunc(sh.files, func(f config.NamedFile) bool { return sh.copies().Has(f.Path) })
+	return sh, nil
 }
 
 // planLogins finds what the stores and the configuration take from this shell. It returns the files of authorities that
 // the configuration will name.
-func (h *handover) planLogins(ctx context.Context, cfg *config.Config, cl *config.Cluster) ([]config.NamedFile, error) {
+func (sh *sharing) planLogins(ctx context.Context, cfg *config.Config, cl *config.Cluster) ([]config.NamedFile, error) {
 	saved, err := config.ReadEnvironment(cfg.File)
 	if err != nil {
 		return nil, err
@@ -143,8 +143,8 @@ func (h *handover) planLogins(ctx context.Context, cfg *config.Config, cl *confi
 		switch {
 		case !hasProfile && len(asVariables.missingIn(saved)) == 0:
 
-		case IsFromInit(cfg.File):
-			h.logins[name] = login
+		case isFromInit(cfg.File):
+			sh.logins[name] = login
 			if ca := login.Settings["ca"]; ca != "" {
 				authorities = append(authorities, config.NamedFile{Key: "stores." + name + ".ca", Path: ca})
 			}
@@ -153,14 +153,14 @@ func (h *handover) planLogins(ctx context.Context, cfg *config.Config, cl *confi
 		case !hasProfile:
 			maps.Copy(needed, asVariables)
 
-		case h.service != nil && !login.Secret.IsZero():
+		case sh.service != nil && !login.Secret.IsZero():
 			return nil, fmt.Errorf("the service cannot read %s: in %s, give store %s access_key and secret_key_file "+
 				"instead of profile", login.Source, cfg.File, name)
 		}
 	}
 
-	h.variables = needed.missingIn(saved)
-	if len(h.variables) == 0 {
+	sh.variables = needed.missingIn(saved)
+	if len(sh.variables) == 0 {
 		return authorities, nil
 	}
 	return authorities, config.RefuseChangeableEnvironment(cfg.File)
@@ -211,77 +211,77 @@ func chooseCopies(files []config.NamedFile, isUnreadable func(path string) bool)
 	return chosen
 }
 
-func (h handover) copies() disk.Copies { return disk.CopiesIn(filepath.Dir(h.configFile)) }
+func (sh sharing) copies() disk.Copies { return disk.CopiesIn(filepath.Dir(sh.configFile)) }
 
-func (h handover) secretFile(store string) string {
-	return filepath.Join(filepath.Dir(h.configFile), "requorum-"+store+".secret")
+func (sh sharing) secretFile(store string) string {
+	return filepath.Join(filepath.Dir(sh.configFile), "requorum-"+store+".secret")
 }
 
 // secrets describes each secret that apply would hand over, in one line.
-func (h handover) secrets() (lines []string) {
-	for _, store := range slices.Sorted(maps.Keys(h.logins)) {
-		if login := h.logins[store]; !login.Secret.IsZero() {
+func (sh sharing) secrets() (lines []string) {
+	for _, store := range slices.Sorted(maps.Keys(sh.logins)) {
+		if login := sh.logins[store]; !login.Secret.IsZero() {
 			lines = append(lines, fmt.Sprintf("the secret of store %s, from %s: to be saved as %s", store,
-				message.SafeLine(login.Source), h.secretFile(store)))
+				message.SafeLine(login.Source), sh.secretFile(store)))
 		}
 	}
-	for _, name := range h.variables.names() {
-		if h.variables[name].isSecret {
+	for _, name := range sh.variables.names() {
+		if sh.variables[name].isSecret {
 			lines = append(lines, fmt.Sprintf("the secret in the variable %s: to be saved in %s", name,
-				config.EnvironmentFile(h.configFile)))
+				config.EnvironmentFile(sh.configFile)))
 		}
 	}
-	for _, f := range h.files {
+	for _, f := range sh.files {
 		lines = append(lines, fmt.Sprintf("%s (%s): to be copied to %s, also after each renewal", message.SafeLine(f.Path),
-			f.Key, h.copies()))
+			f.Key, sh.copies()))
 	}
-	for _, path := range h.lockedOut {
+	for _, path := range sh.lockedOut {
 		lines = append(lines, message.SafeLine(path)+": it gets the group "+serviceUser)
 	}
-	for _, path := range slices.Sorted(maps.Keys(h.fetched)) {
-		if !h.fetchedTo.Has(path) {
+	for _, path := range slices.Sorted(maps.Keys(sh.fetched)) {
+		if !sh.fetchedTo.Has(path) {
 			lines = append(lines, fmt.Sprintf("%s of another machine: to be copied to %s, also by the daily check",
-				message.SafeLine(path), h.fetchedTo))
+				message.SafeLine(path), sh.fetchedTo))
 		}
 	}
 	return lines
 }
 
 // isEmpty reports whether the receiver has everything. Copies of files of other machines are renewed anyway.
-func (h handover) isEmpty() bool {
-	for _, login := range h.logins {
+func (sh sharing) isEmpty() bool {
+	for _, login := range sh.logins {
 		if len(login.Settings) > 0 {
 			return false
 		}
 	}
-	return len(h.variables) == 0 && len(h.secrets()) == 0
+	return len(sh.variables) == 0 && len(sh.secrets()) == 0
 }
 
 // apply saves the secrets, names them in the configuration, and copies the files. It can be repeated.
-func (h handover) apply() error {
-	if err := h.variables.save(config.EnvironmentFile(h.configFile)); err != nil {
+func (sh sharing) apply() error {
+	if err := sh.variables.save(config.EnvironmentFile(sh.configFile)); err != nil {
 		return err
 	}
-	for _, path := range h.lockedOut {
-		if err := h.service.letRead(path); err != nil {
+	for _, path := range sh.lockedOut {
+		if err := sh.service.letRead(path); err != nil {
 			return err
 		}
 	}
-	for _, f := range h.files {
-		if _, err := h.copies().Add(f.Path); err != nil {
+	for _, f := range sh.files {
+		if _, err := sh.copies().Add(f.Path); err != nil {
 			return err
 		}
 	}
-	for path, data := range h.fetched {
-		if _, err := h.fetchedTo.Put(path, data); err != nil {
+	for path, data := range sh.fetched {
+		if _, err := sh.fetchedTo.Put(path, data); err != nil {
 			return err
 		}
 	}
-	for store, login := range h.logins {
+	for store, login := range sh.logins {
 		keys := map[string]string{}
 		maps.Copy(keys, login.Settings)
 		if !login.Secret.IsZero() {
-			path := h.secretFile(store)
+			path := sh.secretFile(store)
 			if saved, _ := setting.ReadSecret(config.File(path)); saved.Reveal() != login.Secret.Reveal() {
 				if err := disk.WriteNew(path, []byte(login.Secret.Reveal()+"\n")); err != nil {
 					return err
@@ -292,7 +292,7 @@ func (h handover) apply() error {
 		if len(keys) == 0 {
 			continue
 		}
-		err := editFile(h.configFile, func(text []byte) ([]byte, error) { return config.SetStoreKeys(text, store, keys) })
+		err := editFile(sh.configFile, func(text []byte) ([]byte, error) { return config.SetStoreKeys(text, store, keys) })
 		if err != nil {
 			return err
 		}
