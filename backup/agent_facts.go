@@ -9,8 +9,6 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// This file connects agents with backups, which record what the agents observe.
-
 // AgentFacts returns how a backup records the agents. It warns of programs about which a restore with these options
 // would ask.
 func AgentFacts(configured []agents.Configured, restore agents.Options) Agents {

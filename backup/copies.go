@@ -13,8 +13,8 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// MakeUp copies missing backups to each store: those that the policy keeps or a person protects, newest first. Then it
-// copies missing reports of drills. It returns the number of copies. It does not copy damaged backups, those that
+// MakeUp copies missing backups to each store: those that the policy keeps or the operator protects, newest first. Then
+// it copies missing reports of drills. It returns the number of copies. It does not copy damaged backups, those that
 // the retention would delete again, or plain text that a store may not get.
 //
 // An error names the stores that could not be listed, and the copies that failed; the others are done. The error is

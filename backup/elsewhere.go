@@ -112,12 +112,12 @@ func (r *backupRun) leaveLine(ctx context.Context, s *clusterState, m etcd.Membe
 	h := history.ContradictedLine(lines, s.line, last, *r.seen)
 	s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
 	r.alert(ctx, message.Text("a new history has begun without a restore: "+h.Line.Reason))
-	r.doubtLine(ctx, s, m)
+	r.unconfirmLine(ctx, s, m)
 	return errNewLine
 }
 
-// doubtLine makes a new line unconfirmed if m, whose database contradicts the last backup, began empty.
-func (r *backupRun) doubtLine(ctx context.Context, s *clusterState, m etcd.MemberStatus) {
+// unconfirmLine makes a new line unconfirmed if m, whose database contradicts the last backup, began empty.
+func (r *backupRun) unconfirmLine(ctx context.Context, s *clusterState, m etcd.MemberStatus) {
 	if s.line.Empty || !history.BeganEmpty(m) {
 		return
 	}

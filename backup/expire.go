@@ -21,7 +21,7 @@ import (
 type ExpireOptions struct {
 	Repository *repository.Repository
 
-	// ClusterID returns etcd's id of the configured cluster, "" if no member answers. It is asked only if two clusters
+	// ClusterID returns etcd's id of the configured cluster, "" if no member responds. It is asked only if two clusters
 	// may share the repository's name; nil knows none.
 	ClusterID func(ctx context.Context) string
 	// OtherCluster returns why the configured cluster may be another one than that of the newest backup; "" if it is
@@ -128,7 +128,7 @@ type expireRun struct {
 	survey  *archive.Survey // of Snaps
 	current string          // the current line
 
-	read       map[reading]bool
+	checked    map[copyCheck]bool
 	unreadable map[string]bool // the prefixes of backups with a copy that is not what its manifest describes
 	unproven   []string        // the stores in which the bytes of a backup that stays could not be read
 
@@ -141,7 +141,7 @@ func (r *expireRun) run(ctx context.Context) error {
 		return err
 	}
 	others, own := splitForeign(r.Lines, r.Snaps)
-	r.read, r.unreadable = map[reading]bool{}, map[string]bool{}
+	r.checked, r.unreadable = map[copyCheck]bool{}, map[string]bool{}
 	for r.decide(own, others); r.findUnreadable(ctx); r.decide(own, others) {
 		own = slices.DeleteFunc(own, func(s catalog.Snapshot) bool {
 			if r.unreadable[s.Prefix] {
@@ -282,8 +282,8 @@ func (r *expireRun) keepUnseen(ctx context.Context, own []catalog.Snapshot) erro
 	return nil
 }
 
-// refuseUnusual returns an [UnusualError] if the verdicts may come from a mistake. In a dry run, or if a person accepts
-// that, it only keeps the last backup before a large loss of keys.
+// refuseUnusual returns an [UnusualError] if the verdicts may come from a mistake. In a dry run, or if the operator
+// accepts that, it only keeps the last backup before a large loss of keys.
 func (r *expireRun) refuseUnusual(ctx context.Context, own []catalog.Snapshot) (err error) {
 	if r.out.Unusual, err = findUnusual(ctx, r.Repository, r.policy, r.out.Verdicts, r.Marks, r.now); err != nil {
 		return err

@@ -8,8 +8,6 @@ import (
 	"github.com/requorum/requorum/internal/archive"
 )
 
-// The code in expire_report*.go describes what retention did, or would do, for requorum expire.
-
 // ExpiryReport is the JSON contract of expire.
 type ExpiryReport struct {
 	DryRun  bool            `json:"dry_run"`

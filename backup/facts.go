@@ -18,7 +18,7 @@ import (
 type Agents struct {
 	// Select selects the keys without a lease that Facts needs.
 	Select dbfile.Select
-	// Facts returns what the backup contains of the agents, and warnings for a person who restores it. After an error,
+	// Facts returns what the backup contains of the agents, and warnings for its restore. After an error,
 	// the backup continues with the returned facts.
 	Facts func(ctx context.Context, kv KeyReader) (facts catalog.Facts, warnings []string, err error)
 }

@@ -96,7 +96,7 @@ func findLoss(ctx context.Context, h *history.History, givenUp func(id string) b
 }
 
 // findUnmarkedLoss returns the loss of keys before which the last backup is given up by verdicts, and has no mark yet;
-// nil if there is none, or a person confirmed it.
+// nil if there is none, or the operator confirmed it.
 func findUnmarkedLoss(ctx context.Context, h *history.History, verdicts []Verdict) (*keyLoss, error) {
 	leaving := map[string]bool{}
 	for _, v := range verdicts {

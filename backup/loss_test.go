@@ -38,7 +38,7 @@ func (s *testStores) hourly(t *testing.T, policy catalog.Policy, count int, keys
 }
 
 // After all keys were deleted by mistake, retention must stop before it gives up the last full backup, and keep that
-// one until a person confirms the loss.
+// one until the operator confirms the loss.
 func TestExpireKeepsTheLastBackupBeforeALoss(t *testing.T) {
 	s := newTestStores(t, 0, memory.New(nil))
 	policy := catalog.Policy{Last: 2}
@@ -122,7 +122,7 @@ func TestReleaseConfirmsTheLossForOlderBackups(t *testing.T) {
 	}
 }
 
-// A person who releases a backup after the loss has not confirmed the loss.
+// The operator who releases a backup after the loss has not confirmed the loss.
 func TestReleaseOfAnotherBackupConfirmsNoLoss(t *testing.T) {
 	s := newTestStores(t, 0, memory.New(nil))
 	s.hourly(t, catalog.Policy{Last: 3}, 3, 1000)

@@ -19,7 +19,7 @@ import (
 // marksAtOnce is how many marks are written or removed at once.
 const marksAtOnce = 8
 
-// applyPolicy applies the policy to backups. Those that a person protects are kept, and count for no rule.
+// applyPolicy applies the policy to backups. Those that the operator protects are kept, and count for no rule.
 func applyPolicy(policy catalog.Policy, now time.Time, current string, snaps []catalog.Snapshot,
 	marks catalog.Marks) []catalog.Decision {
 	var protected []catalog.Decision
@@ -88,7 +88,7 @@ func copyProtection(ctx context.Context, repo *repository.Repository, snaps []ca
 }
 
 // removeMarks removes the marks that have lost their meaning: of copies that are kept again, deleted, or marked with
-// another date; and of backups that no store has. Only a person ends a protection, because its backup may return. A
+// another date; and of backups that no store has. Only the operator ends a protection, because its backup may return. A
 // mark that is locked, or may not be deleted, is left to a later expiry.
 func removeMarks(ctx context.Context, repo *repository.Repository, verdicts []Verdict, snaps []catalog.Snapshot,
 	marks catalog.Marks) error {

@@ -135,7 +135,7 @@ func TestExpireWithoutTheRightToMark(t *testing.T) {
 	}
 }
 
-// What a person protects stays, also without a delay, and until it is released.
+// What the operator protects stays, also without a delay, and until it is released.
 func TestProtect(t *testing.T) {
 	s := newTestStores(t, 4, memory.New(nil), memory.New(nil))
 	policy := catalog.Policy{Last: 1}

@@ -15,8 +15,6 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// The code in mirror*.go finds out what one store lacks of the others.
-
 // A StoreLack is what a store lacks.
 type StoreLack struct {
 	Missing []catalog.Snapshot // the good backups of the other stores

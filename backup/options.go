@@ -33,8 +33,8 @@ type Progress interface {
 	Done(stage, detail string)
 }
 
-// checkCall returns an error if a program lacks what all work on a database needs.
-func checkCall(repo *repository.Repository) error {
+// checkPrerequisites returns an error if a program lacks what all work on a database needs.
+func checkPrerequisites(repo *repository.Repository) error {
 	if repo == nil {
 		return errors.New("the options have no repository: see repository.New")
 	}

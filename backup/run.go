@@ -94,7 +94,7 @@ func (r *backupRun) warn(format string, args ...any) {
 	r.Log.Warn(note.Text, note.Attr())
 }
 
-// alert adds a warning that needs a person soon.
+// alert adds a warning that needs the operator soon.
 func (r *backupRun) alert(ctx context.Context, sentence message.Sentence) {
 	text := sentence(message.CallOf(ctx))
 	r.Log.Warn(text)

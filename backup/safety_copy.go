@@ -16,9 +16,7 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// The code in safety_copy*.go stores data that a command is about to destroy.
-
-// SafetyCopyKeptFor is the time after which a saved import expires, unless a person protects it.
+// SafetyCopyKeptFor is the time after which a saved import expires, unless the operator protects it.
 const SafetyCopyKeptFor = 30 * 24 * time.Hour
 
 // storeSafetyCopy checks an etcd database, with or without a sha256 trailer, and stores it as a saved import: a backup
@@ -70,7 +68,7 @@ func storeBesideBackups(ctx context.Context, file *os.File, reason string,
 		return Result{}, cmp.Or(h.SnapsErr, errors.New("no store has a backup of this cluster: mount the store, or "+
 			"take a backup if it is new"))
 	}
-	result, err := store(ctx, file, reason, o)
+	result, err := storeAnywhere(ctx, file, reason, o)
 	if err == nil && !slices.ContainsFunc(result.Stores, func(s string) bool { return slices.Contains(used, s) }) {
 		err = fmt.Errorf("only the empty store %s has accepted it: %s", result.Stores[0],
 			strings.Join(result.Warnings, "; "))
@@ -78,8 +76,8 @@ func storeBesideBackups(ctx context.Context, file *os.File, reason string,
 	return result, err
 }
 
-// store is [storeSafetyCopy] in any store.
-func store(ctx context.Context, file *os.File, reason string, o TakeOptions) (Result, error) {
+// storeAnywhere is [storeSafetyCopy] in any store.
+func storeAnywhere(ctx context.Context, file *os.File, reason string, o TakeOptions) (Result, error) {
 	now := time.Now
 	if o.Now != nil {
 		now = o.Now

@@ -1,4 +1,4 @@
 package backup
 
 // StoreAnywhere is [storeSafetyCopy] without its need for other backups.
-var StoreAnywhere = store
+var StoreAnywhere = storeAnywhere

@@ -24,16 +24,16 @@ type SafetyCopyPlaces struct {
 	HasNoStore bool
 }
 
-// spoolStore returns the directory of the store in a spool.
-func spoolStore(spool string) string { return filepath.Join(spool, "saved") }
+// spoolStoreDir returns the directory of the store in a spool.
+func spoolStoreDir(spool string) string { return filepath.Join(spool, "saved") }
 
-// inSpool returns a repository like that of o, in the spool.
-func inSpool(spool string, o repository.Options) (*repository.Repository, error) {
-	dir, err := file.New(file.Options{Dir: spoolStore(spool)})
+// openSpoolRepository returns a repository like that of o, in the spool.
+func openSpoolRepository(spool string, o repository.Options) (*repository.Repository, error) {
+	dir, err := file.New(file.Options{Dir: spoolStoreDir(spool)})
 	if err != nil {
 		return nil, err
 	}
-	o.Path, o.Stores = "", []repository.Named{{Name: spoolStore(spool), Store: dir}}
+	o.Path, o.Stores = "", []repository.Named{{Name: spoolStoreDir(spool), Store: dir}}
 	return repository.New(o)
 }
 
@@ -51,8 +51,8 @@ func (p SafetyCopyPlaces) Store(ctx context.Context, db *os.File, reason string)
 			return result, refused
 		}
 	}
-	if p.Take.Repository, err = inSpool(p.Take.Spool.Dir, p.Stores); err == nil {
-		result, err = store(ctx, db, reason, p.Take)
+	if p.Take.Repository, err = openSpoolRepository(p.Take.Spool.Dir, p.Stores); err == nil {
+		result, err = storeAnywhere(ctx, db, reason, p.Take)
 	}
 	if err != nil {
 		return result, errors.Join(refused, err)
@@ -65,7 +65,7 @@ func (p SafetyCopyPlaces) Store(ctx context.Context, db *os.File, reason string)
 
 // Containing returns the repository in the spool if it has the backup with this ID, and otherwise that of the stores.
 func (p SafetyCopyPlaces) Containing(ctx context.Context, id string) (*repository.Repository, error) {
-	if repo, err := inSpool(p.Take.Spool.Dir, p.Stores); err == nil && id != "" {
+	if repo, err := openSpoolRepository(p.Take.Spool.Dir, p.Stores); err == nil && id != "" {
 		if _, isThere := history.Load(ctx, repo).Backup(id); isThere { // the directory seldom exists
 			return repo, nil
 		}
@@ -76,9 +76,9 @@ func (p SafetyCopyPlaces) Containing(ctx context.Context, id string) (*repositor
 // SweepSafetyCopies deletes the saved imports in a spool that have expired. What it cannot delete is left to the next
 // call.
 func SweepSafetyCopies(ctx context.Context, spool string, now time.Time) {
-	clusters, _ := os.ReadDir(spoolStore(spool))
+	clusters, _ := os.ReadDir(spoolStoreDir(spool))
 	for _, c := range clusters {
-		repo, err := inSpool(spool, repository.Options{Cluster: c.Name()})
+		repo, err := openSpoolRepository(spool, repository.Options{Cluster: c.Name()})
 		if err != nil {
 			continue
 		}

@@ -77,8 +77,8 @@ func TestSpoolIsSweptAfter30Days(t *testing.T) {
 		backup.SweepSafetyCopies(ctx, p.Take.Spool.Dir, time.Now().Add(day*24*time.Hour))
 		repo, err := p.Containing(ctx, r.ID)
 		must(t, err)
-		if inSpool := repo.Stores()[0] != "main"; inSpool != (day == 29) {
-			t.Errorf("day %d: in the spool: %v", day, inSpool)
+		if openSpoolRepository := repo.Stores()[0] != "main"; openSpoolRepository != (day == 29) {
+			t.Errorf("day %d: in the spool: %v", day, openSpoolRepository)
 		}
 	}
 }

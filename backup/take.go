@@ -89,7 +89,7 @@ type Result struct {
 	Seconds  map[string]float64 `json:"seconds"` // by stage; stages overlap
 	Stores   []string           `json:"stores"`  // the names of the stores that have the backup
 	Warnings []string           `json:"warnings,omitempty"`
-	Alerts   []string           `json:"alerts,omitempty"` // the warnings that need a person soon
+	Alerts   []string           `json:"alerts,omitempty"` // the warnings that need the operator soon
 	Run      string             `json:"run"`
 
 	// PortableAlerts are Alerts, in their order, for other machines. Their commands lack the options of this call.
@@ -106,7 +106,7 @@ func Take(ctx context.Context, o TakeOptions) (Result, error) {
 	if o.Client == nil && o.File == "" {
 		return Result{}, errors.New("there is no client of etcd: call requorum.Backup with a clientv3.Config")
 	}
-	if err := checkCall(o.Repository); err != nil {
+	if err := checkPrerequisites(o.Repository); err != nil {
 		return Result{}, err
 	}
 
@@ -239,7 +239,7 @@ func (r *backupRun) streamAndCheck(ctx context.Context, source *clusterState, m 
 		if !source.newLine {
 			return manifest, facts, r.leaveLine(ctx, source, m, *previous)
 		}
-		r.doubtLine(ctx, source, m)
+		r.unconfirmLine(ctx, source, m)
 	}
 	r.seen.Revision = max(r.seen.Revision, report.Revision)
 	facts = r.readFacts(ctx, report)

@@ -163,7 +163,7 @@ func (r *backupRun) describeSnapshot(report dbfile.Report) catalog.Manifest {
 	return m
 }
 
-// askRunning returns the cluster at the endpoints. It is unknown without endpoints, and without an answer.
+// askRunning returns the cluster at the endpoints. It is unknown without endpoints, and without a response.
 func (r *backupRun) askRunning(ctx context.Context) history.Cluster {
 	if r.Client == nil {
 		return history.Cluster{}

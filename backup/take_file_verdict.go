@@ -25,7 +25,8 @@ const (
 	fileContradicts
 )
 
-// mayBeNewHistory reports whether a restore by other means explains the verdict. Only a person knows of such a restore.
+// mayBeNewHistory reports whether a restore by other means explains the verdict. Only the operator knows of such a
+// restore.
 func (v fileVerdict) mayBeNewHistory() bool {
 	return v == fileHasOtherMembers || v == fileIsBehind || v == fileContradicts
 }

@@ -74,13 +74,14 @@ type Verification struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// ErrGone means that the backup was deleted during its verification, by retention or by a person. This is no problem.
+// ErrGone means that the backup was deleted during its verification, by retention or by the operator. This is no
+// problem.
 var ErrGone = errors.New("it was deleted meanwhile")
 
 // Verify verifies every copy of a backup: the stored bytes of each copy, and the contents once for all copies with the
 // same bytes. It marks each copy with the result, for lists and retention.
 //
-// A damaged copy is an [ErrVerify], and the Verification is valid. If a store does not answer, no identity matches
+// A damaged copy is an [ErrVerify], and the Verification is valid. If a store does not respond, no identity matches
 // (archive.ErrCannotDecrypt), the disk is full or ctx ends, the state of the copy is unknown: it gets no mark, and the
 // error contains the reason. Copies that are deleted meanwhile do not count. If all are deleted, the error is
 // [ErrGone], and the run leaves no record.
@@ -137,7 +138,7 @@ func (r *verifyRun) addCheck(name, detail string, err error) error {
 	return err
 }
 
-// verifyCopies verifies each copy, also after another one was bad or its store did not answer.
+// verifyCopies verifies each copy, also after another one was bad or its store did not respond.
 func (r *verifyRun) verifyCopies(ctx context.Context) error {
 	var bad, unknown []error
 	deleted := 0

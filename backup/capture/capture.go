@@ -60,7 +60,7 @@ type capture struct {
 	Options
 	archive      *archive.Archive
 	queue        *queue
-	note         note
+	checkpoint   checkpoint
 	destinations []*destination
 	review       chan struct{} // wakes the guard
 
@@ -71,10 +71,10 @@ type capture struct {
 	writer archive.SegmentWriter
 	last   int64  // the last revision that the queue has got, or the start
 	tag    string // of last; empty if unknown
-	// unanswered are the leases of the stream whose TTL is asked for again at the end of each segment.
-	unanswered []int64
-	huge       int64     // a revision that is too large to be read, or 0
-	compared   time.Time // when the members last had the same data
+	// unknownTTLs are the leases of the stream whose TTL is asked for again at the end of each segment.
+	unknownTTLs []int64
+	huge        int64     // a revision that is too large to be read, or 0
+	compared    time.Time // when the members last had the same data
 
 	left atomic.Pointer[archive.Stream] // a stream that must end, because no new backup belongs to it
 
@@ -117,7 +117,7 @@ func run(ctx context.Context, o Options, q *queue) {
 		c.destinations = append(c.destinations, &destination{Store: store, wake: make(chan struct{}, 1)})
 	}
 	c.resume(ctx)
-	defer c.note.file.Close() // it is synced; it can be nil
+	defer c.checkpoint.file.Close() // it is synced; it can be nil
 
 	var all sync.WaitGroup
 	uploading, stopUploads := context.WithCancel(context.WithoutCancel(ctx))
@@ -149,7 +149,7 @@ func run(ctx context.Context, o Options, q *queue) {
 // flush writes the queue to the disk, also after ctx has ended.
 func (c *capture) flush(ctx context.Context) {
 	if last := c.queue.flush(context.WithoutCancel(ctx)); last != nil {
-		c.note.advance(last)
+		c.checkpoint.advance(last)
 	}
 }
 
@@ -166,7 +166,7 @@ func (c *capture) runSessions(ctx context.Context) {
 			c.logInterruption(err)
 		}
 		if c.watchErr = err; errors.Is(err, errBroken) {
-			c.stream, c.unanswered = nil, nil
+			c.stream, c.unknownTTLs = nil, nil
 		}
 		c.mu.Unlock()
 		_, isDown := errors.AsType[*etcd.Unusable](err)
@@ -192,7 +192,7 @@ func (c *capture) logInterruption(err error) {
 // errBroken means that the stream cannot be continued, so that a new one begins with a backup.
 var errBroken = errors.New("capture restarts by itself, with a new backup")
 
-// errNewID means that another cluster answers than before, as after a restore. The id follows it.
+// errNewID means that another cluster responds than before, as after a restore. The id follows it.
 var errNewID = errors.New("the cluster has the new id")
 
 // runSession returns why the session has ended.
@@ -226,7 +226,7 @@ func (c *capture) runSession(ctx context.Context, attempt int) (err error) {
 // It waits for slow ones only if no other can be used.
 func (c *capture) chooseMember(ctx context.Context, client *etcd.Client, attempt int) (
 	_ *etcd.Client, m etcd.MemberStatus, err error) {
-	quick, cancel := context.WithTimeout(ctx, probeTime)
+	quick, cancel := context.WithTimeout(ctx, probeInterval)
 	defer cancel()
 	all, err := client.Status(quick)
 	usable, rejected := etcd.Choose(all)

@@ -18,8 +18,9 @@ import (
 // copyTime limits one attempt to copy changes. The next attempt continues it.
 const copyTime = 5 * time.Minute
 
-// A review brings each store to a base backup, and unbroken changes up to the last revision that the store has taken.
-type review struct {
+// A storeReview brings each store to a base backup, and unbroken changes up to the last revision that the store has
+// taken.
+type storeReview struct {
 	repo   *repository.Repository
 	stream *archive.Stream
 	start  int64 // the revision before the stream's first
@@ -33,14 +34,14 @@ type review struct {
 	isLeft   bool               // see [archive.Listing.HasLeft]
 }
 
-// A finding is the state of one store after a review. The zero value means that it is complete.
-type finding struct {
+// A storeGap is what one store lacks after a review. The zero value means that the store is complete.
+type storeGap struct {
 	lacks       error
 	needsBackup bool
 }
 
 // isCompleteInShared reports whether r.shared is recent, and shows that each store has the revision that it has taken.
-func (r *review) isCompleteInShared(ctx context.Context, stores []*destination, taken []int64) bool {
+func (r *storeReview) isCompleteInShared(ctx context.Context, stores []*destination, taken []int64) bool {
 	if r.shared == nil || time.Since(r.shared.Began) > sharedFor {
 		return false
 	}
@@ -54,7 +55,7 @@ func (r *review) isCompleteInShared(ctx context.Context, stores []*destination, 
 }
 
 // findBases finds the backups that are states of the stream. An import does not count, because no restore chooses it.
-func (r *review) findBases(h *history.History) {
+func (r *storeReview) findBases(h *history.History) {
 	backups, lines, err := slices.Clone(h.Snaps), h.Lines, h.SnapsErr
 	if len(lines) == 0 {
 		err = h.Unlisted()
@@ -85,7 +86,7 @@ func (r *review) findBases(h *history.History) {
 }
 
 // complete copies what a store lacks from the others. Only what none of them can give needs a backup.
-func (r *review) complete(ctx context.Context, store string, taken int64) finding {
+func (r *storeReview) complete(ctx context.Context, store string, taken int64) storeGap {
 	found := r.inspect(ctx, store, taken)
 	if r.newest.Encrypted && !r.stream.Encrypted { // plain text is not copied
 		return found
@@ -98,7 +99,7 @@ func (r *review) complete(ctx context.Context, store string, taken int64) findin
 		copying, cancel := context.WithTimeout(ctx, uploadTime(newest.StoredBytes))
 		defer cancel()
 		if err := r.repo.Copy(copying, *newest, store, nil); err != nil {
-			return finding{lacks: fmt.Errorf("%w: %w", found.lacks, err), needsBackup: r.wouldGetBackup(store, err)}
+			return storeGap{lacks: fmt.Errorf("%w: %w", found.lacks, err), needsBackup: r.wouldGetBackup(store, err)}
 		}
 		newest.Stores = append(slices.Clone(newest.Stores), store)
 	}
@@ -108,7 +109,7 @@ func (r *review) complete(ctx context.Context, store string, taken int64) findin
 
 // wouldGetBackup reports whether a new backup would reach a store to which a copy has failed. Without the right to
 // read, only the first store gets backups.
-func (r *review) wouldGetBackup(store string, copyErr error) bool {
+func (r *storeReview) wouldGetBackup(store string, copyErr error) bool {
 	isOwn := func(e *repository.StoreError) bool { return e.Store == store }
 	if slices.ContainsFunc(repository.StoreErrors(copyErr), isOwn) {
 		return false
@@ -117,8 +118,8 @@ func (r *review) wouldGetBackup(store string, copyErr error) bool {
 }
 
 // copyChanges copies the revisions of a span that only other stores have, as far as that succeeds.
-func (r *review) copyChanges(ctx context.Context, store string, span archive.Span) {
-	listed, _ := r.listChanges(ctx, span.First-1, r.repo.Stores()...) // those that answer can be enough
+func (r *storeReview) copyChanges(ctx context.Context, store string, span archive.Span) {
+	listed, _ := r.listChanges(ctx, span.First-1, r.repo.Stores()...) // those that respond can be enough
 	listed.Objects = slices.DeleteFunc(listed.Objects, func(o archive.Object) bool { return o.First > span.Last })
 	ctx, cancel := context.WithTimeout(ctx, copyTime)
 	defer cancel()
@@ -126,8 +127,8 @@ func (r *review) copyChanges(ctx context.Context, store string, span archive.Spa
 	_, _ = all.Copy(ctx, store, false) // a backup replaces what is missing afterwards
 }
 
-func (r *review) listChanges(ctx context.Context, after int64, stores ...string) (*archive.Stream, error) {
-	return briefly(ctx, func(ctx context.Context) (*archive.Stream, error) {
+func (r *storeReview) listChanges(ctx context.Context, after int64, stores ...string) (*archive.Stream, error) {
+	return withListTimeout(ctx, func(ctx context.Context) (*archive.Stream, error) {
 		h := cmp.Or(r.shared, &history.History{Backups: r.repo}) // a literal lists anew
 		l := h.StoredChanges(ctx, after, stores...)
 		return l.Named(r.stream.Name), l.Err
@@ -135,38 +136,38 @@ func (r *review) listChanges(ctx context.Context, after int64, stores ...string)
 }
 
 // inspect finds out whether a restore from one store would reach a revision, with the present users.
-func (r *review) inspect(ctx context.Context, store string, revision int64) finding {
+func (r *storeReview) inspect(ctx context.Context, store string, revision int64) storeGap {
 	if err := r.unlisted[store]; err != nil {
-		return finding{lacks: err}
+		return storeGap{lacks: err}
 	}
 	if b := r.misdated; slices.Contains(b.Stores, store) && b.Revision < revision { // the next one replaces it as newest
-		return finding{lacks: fmt.Errorf("a wrong clock has dated backup %s", b.ID), needsBackup: true}
+		return storeGap{lacks: fmt.Errorf("a wrong clock has dated backup %s", b.ID), needsBackup: true}
 	}
 	for _, base := range slices.Backward(r.bases) {
 		if !slices.Contains(base.Stores, store) || slices.Contains(base.Damaged, store) {
 			continue
 		}
 		if !r.hasUsers(ctx, base) {
-			return finding{lacks: errUsersChanged, needsBackup: true}
+			return storeGap{lacks: errUsersChanged, needsBackup: true}
 		}
 		listed, err := r.listChanges(ctx, base.Revision, store)
 		if err != nil {
-			return finding{lacks: err}
+			return storeGap{lacks: err}
 		}
 		if reach := listed.Reach(catalog.Moment{Revision: base.Revision}).Revision; reach < revision {
-			return finding{lacks: fmt.Errorf("store %s lacks revision %d", store, reach+1), needsBackup: true}
+			return storeGap{lacks: fmt.Errorf("store %s lacks revision %d", store, reach+1), needsBackup: true}
 		}
-		return finding{}
+		return storeGap{}
 	}
-	return finding{lacks: fmt.Errorf("store %s has no good backup since capture began", store), needsBackup: true}
+	return storeGap{lacks: fmt.Errorf("store %s has no good backup since capture began", store), needsBackup: true}
 }
 
 // hasUsers reports whether a backup has the present users and roles.
-func (r *review) hasUsers(ctx context.Context, b catalog.Snapshot) bool {
+func (r *storeReview) hasUsers(ctx context.Context, b catalog.Snapshot) bool {
 	hasNone := r.users.Revision <= 1 && !r.users.Enabled
 	if hasNone || b.Time.After(r.users.seen) { // members can count the changes of users differently
 		return true
 	}
-	m, _ := briefly(ctx, func(ctx context.Context) (catalog.Manifest, error) { return r.repo.Manifest(ctx, b) })
+	m, _ := withListTimeout(ctx, func(ctx context.Context) (catalog.Manifest, error) { return r.repo.Manifest(ctx, b) })
 	return (r.users.Revision <= 1 || r.users.Revision == m.AuthRevision) && (!r.users.Enabled || m.AuthEnabled)
 }

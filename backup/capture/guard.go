@@ -56,7 +56,7 @@ func (c *capture) guard(ctx context.Context) {
 // shared can be nil. It is older than the review, so it counts only if it shows that nothing needs to be done.
 func (c *capture) reviewStores(ctx context.Context, shared *history.History) (limit time.Duration, backupReason error) {
 	c.mu.Lock()
-	r := review{repo: c.Repository, stream: c.stream, start: c.start, users: c.access}
+	r := storeReview{repo: c.Repository, stream: c.stream, start: c.start, users: c.access}
 	var taken []int64
 	for _, d := range c.destinations {
 		taken = append(taken, d.taken.Revision)
@@ -81,7 +81,7 @@ func (c *capture) reviewStores(ctx context.Context, shared *history.History) (li
 		if found.lacks == nil {
 			complete++
 		}
-		if c.noteFinding(d, found) {
+		if c.noteGap(d, found) {
 			backupReason = found.lacks
 		}
 	}
@@ -94,8 +94,8 @@ func (c *capture) reviewStores(ctx context.Context, shared *history.History) (li
 	return urgentTime, backupReason
 }
 
-// noteFinding records the result of a review, and reports whether a backup would help the store now.
-func (c *capture) noteFinding(d *destination, found finding) bool {
+// noteGap records the result of a review, and reports whether a backup would help the store now.
+func (c *capture) noteGap(d *destination, found storeGap) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if isOutdated := len(c.review) > 0; !isOutdated {
@@ -106,7 +106,7 @@ func (c *capture) noteFinding(d *destination, found finding) bool {
 
 // isHeld reports whether a restore runs that has not proven its cluster yet.
 func (c *capture) isHeld(ctx context.Context) bool {
-	if holds, _ := briefly(ctx, c.Repository.Holds); len(holds) == 0 { // the backup asks again
+	if holds, _ := withListTimeout(ctx, c.Repository.Holds); len(holds) == 0 { // the backup asks again
 		return false
 	}
 	h := c.load(ctx)
@@ -119,8 +119,8 @@ func (c *capture) load(ctx context.Context) *history.History {
 	return history.Load(ctx, c.Repository)
 }
 
-// briefly gives a listing its own time, so that a store that hangs does not take that of the next one.
-func briefly[T any](ctx context.Context, list func(context.Context) (T, error)) (T, error) {
+// withListTimeout gives a listing its own time, so that a store that hangs does not take that of the next one.
+func withListTimeout[T any](ctx context.Context, list func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, listTime)
 	defer cancel()
 	return list(ctx)

@@ -27,7 +27,9 @@ func (c *capture) extendLocks(ctx context.Context, d *destination) {
 		if stream == nil || done.Equal(start) {
 			continue
 		}
-		keys, err := briefly(ctx, func(ctx context.Context) ([]string, error) { return c.neededFrom(ctx, v, stream, start) })
+		keys, err := withListTimeout(ctx, func(ctx context.Context) ([]string, error) {
+			return c.neededFrom(ctx, v, stream, start)
+		})
 		err = errors.Join(err, v.Extend(ctx, time.Now(), keys...))
 		c.noteExtension(d, err)
 		if err == nil || errors.Is(err, storage.ErrDenied) {

@@ -300,8 +300,8 @@ func TestQueueBounds(t *testing.T) {
 		expect := func(want string) {
 			t.Helper()
 			var got []string
-			for _, g := range q.segments {
-				got = append(got, fmt.Sprint(g.Last))
+			for _, seg := range q.segments {
+				got = append(got, fmt.Sprint(seg.Last))
 			}
 			if strings.Join(got, " ") != want || !isSpoolFull && len(f.queued()) != len(got) {
 				t.Errorf("the queue has %v in %d files, want %s", got, len(f.queued()), want)

@@ -17,7 +17,7 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// This file applies [repository.Repository.ForWriting] to captured changes, which cannot wait for a store.
+// Captured changes need the decision of [repository.Repository.ForWriting] too, but cannot wait for a store.
 
 // recheckInterval is how long a decision about encryption lasts without a new backup. The other usual name can get
 // one.
@@ -39,12 +39,12 @@ func (c *capture) chooseRecipients(ctx context.Context) []age.Recipient {
 	if len(identities) != 1 {
 		return nil
 	}
-	writer, err := briefly(ctx, c.Repository.ForWriting)
+	writer, err := withListTimeout(ctx, c.Repository.ForWriting)
 	if err == nil {
 		return writer.Changes().Recipients
 	}
 
-	var last note
+	var last checkpoint
 	text, _ := os.ReadFile(c.Queue.NoteFile()) // the first process has none
 	own, err := archive.ParseRecipients([]string{archive.RecipientOf(identities[0])})
 	if err != nil || json.NewDecoder(bytes.NewReader(text)).Decode(&last) != nil || last.Recipients != fmt.Sprint(own) {
@@ -68,7 +68,7 @@ func (c *capture) followEncryption(ctx context.Context, newest catalog.Snapshot)
 	}
 
 	if identities, _ := c.archive.Identities(); len(identities) == 1 {
-		writer, err := briefly(ctx, c.Repository.ForWriting)
+		writer, err := withListTimeout(ctx, c.Repository.ForWriting)
 		switch {
 		case errors.Is(err, repository.ErrPlainText):
 		case err != nil:

@@ -51,7 +51,7 @@ type segment struct {
 	takenBy []string // stores
 }
 
-func (g *segment) key() string { return g.stream.Key(g.Label) }
+func (s *segment) key() string { return s.stream.Key(s.Label) }
 
 func newQueue(archive *archive.Archive, dir archive.Queue, log *slog.Logger) (*queue, error) {
 	files, err := dir.Open()
@@ -72,12 +72,12 @@ func (q *queue) load(ctx context.Context) {
 	}
 	for _, s := range listed.Streams {
 		for _, o := range s.Objects {
-			g := &segment{Label: o.Label, stream: s, size: o.Size}
+			seg := &segment{Label: o.Label, stream: s, size: o.Size}
 			if err := local.Check(ctx, s, o); errors.Is(err, archive.ErrDamaged) {
 				q.log.Error("writes in the queue are damaged", "error", err)
-				q.removeFile(ctx, g)
+				q.removeFile(ctx, seg)
 			} else {
-				q.segments = append(q.segments, g)
+				q.segments = append(q.segments, seg)
 			}
 		}
 		s.Objects = nil
@@ -95,10 +95,10 @@ func (q *queue) sweep(ctx context.Context) {
 }
 
 // skipStored lists the stores from a revision or the oldest segment on, and records which segments they have. A store
-// that does not answer may get some twice, which does no harm. No other goroutine uses the queue yet.
+// that does not respond may get some twice, which does no harm. No other goroutine uses the queue yet.
 func (q *queue) skipStored(ctx context.Context, captured *archive.Archive, after int64) archive.Listing {
-	for _, g := range q.segments {
-		after = min(after, g.First-1)
+	for _, seg := range q.segments {
+		after = min(after, seg.First-1)
 	}
 	listing, cancel := context.WithTimeout(ctx, listTime/4)
 	defer cancel()
@@ -108,8 +108,8 @@ func (q *queue) skipStored(ctx context.Context, captured *archive.Archive, after
 		for _, s := range listed.Streams {
 			spans[s.Name] = s.In(store).Spans()
 		}
-		q.noteTaken(ctx, store, slices.DeleteFunc(slices.Clone(q.segments), func(g *segment) bool {
-			return !slices.ContainsFunc(spans[g.stream.Name], g.IsWithin)
+		q.noteTaken(ctx, store, slices.DeleteFunc(slices.Clone(q.segments), func(seg *segment) bool {
+			return !slices.ContainsFunc(spans[seg.stream.Name], seg.IsWithin)
 		}))
 	}
 	return listed
@@ -126,51 +126,51 @@ func (q *queue) add(s *archive.Stream, l archive.Label, data []byte) {
 func (q *queue) flush(ctx context.Context) (last *segment) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, g := range q.segments {
-		if g.data == nil {
+	for _, seg := range q.segments {
+		if seg.data == nil {
 			continue
 		}
-		err := q.writeFile(ctx, g)
+		err := q.writeFile(ctx, seg)
 		if err != nil && q.diskErr == nil {
 			q.log.Warn("new writes wait in memory, and do not survive a restart until a store has them", "error", err)
 		}
 		if q.diskErr = err; err != nil {
 			break
 		}
-		g.data, last = nil, g
+		seg.data, last = nil, seg
 	}
 	return last
 }
 
-func (q *queue) writeFile(ctx context.Context, g *segment) error {
+func (q *queue) writeFile(ctx context.Context, seg *segment) error {
 	if err := disk.MkdirAll(q.dir); err != nil {
 		return err
 	}
-	if free, err := q.free(q.dir); err == nil && free < g.size+diskReserve {
+	if free, err := q.free(q.dir); err == nil && free < seg.size+diskReserve {
 		return fmt.Errorf("%s has only %s free", q.dir, catalog.Size(free))
 	}
-	if _, err := q.files.Put(ctx, g.key(), bytes.NewReader(g.data)); !errors.Is(err, storage.ErrExists) {
+	if _, err := q.files.Put(ctx, seg.key(), bytes.NewReader(seg.data)); !errors.Is(err, storage.ErrExists) {
 		return err
 	}
 	return nil
 }
 
-func (q *queue) removeFile(ctx context.Context, g *segment) {
-	if g.data != nil {
+func (q *queue) removeFile(ctx context.Context, seg *segment) {
+	if seg.data != nil {
 		return
 	}
-	if err := q.files.Delete(context.WithoutCancel(ctx), g.key()); err != nil {
+	if err := q.files.Delete(context.WithoutCancel(ctx), seg.key()); err != nil {
 		q.log.Warn("a file stays in the queue until the next start", "error", err)
 	}
 }
 
 // remove removes the segments for which isDone returns true, the oldest first. The caller holds mu.
 func (q *queue) remove(ctx context.Context, isDone func(*segment) bool) {
-	q.segments = slices.DeleteFunc(q.segments, func(g *segment) bool {
-		if !isDone(g) {
+	q.segments = slices.DeleteFunc(q.segments, func(seg *segment) bool {
+		if !isDone(seg) {
 			return false
 		}
-		q.removeFile(ctx, g)
+		q.removeFile(ctx, seg)
 		return true
 	})
 }
@@ -178,9 +178,9 @@ func (q *queue) remove(ctx context.Context, isDone func(*segment) bool) {
 // A usage is what segments count against the bounds.
 type usage struct{ total, inMemory int64 }
 
-func (u usage) with(g *segment) usage {
-	size := max(g.size, blockSize)
-	if u.total += size; g.data != nil {
+func (u usage) with(seg *segment) usage {
+	size := max(seg.size, blockSize)
+	if u.total += size; seg.data != nil {
 		u.inMemory += size
 	}
 	return u
@@ -195,18 +195,18 @@ func (q *queue) makeRoom(ctx context.Context) error {
 	defer q.mu.Unlock()
 	var unstored usage
 	var newest *segment
-	for _, g := range q.segments {
-		if newest = g; len(g.takenBy) == 0 {
-			unstored = unstored.with(g)
+	for _, seg := range q.segments {
+		if newest = seg; len(seg.takenBy) == 0 {
+			unstored = unstored.with(seg)
 		}
 	}
 	kept := unstored
-	q.remove(ctx, func(g *segment) bool {
-		if len(g.takenBy) == 0 || g == newest {
+	q.remove(ctx, func(seg *segment) bool {
+		if len(seg.takenBy) == 0 || seg == newest {
 			return false
 		}
-		kept = kept.with(g)
-		return kept.total > maxQueued || g.data != nil && kept.inMemory > maxInMemory
+		kept = kept.with(seg)
+		return kept.total > maxQueued || seg.data != nil && kept.inMemory > maxInMemory
 	})
 	if unstored.exceedsBounds() {
 		return errQueueFull
@@ -218,9 +218,9 @@ func (q *queue) makeRoom(ctx context.Context) error {
 func (q *queue) waitingFor(store string) (waiting []*segment) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, g := range q.segments {
-		if !slices.Contains(g.takenBy, store) {
-			waiting = append(waiting, g)
+	for _, seg := range q.segments {
+		if !slices.Contains(seg.takenBy, store) {
+			waiting = append(waiting, seg)
 		}
 	}
 	return waiting
@@ -230,29 +230,29 @@ func (q *queue) waitingFor(store string) (waiting []*segment) {
 func (q *queue) noteTaken(ctx context.Context, store string, taken []*segment) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, g := range taken {
-		g.takenBy = append(g.takenBy, store)
+	for _, seg := range taken {
+		seg.takenBy = append(seg.takenBy, store)
 	}
-	q.remove(ctx, func(g *segment) bool { return len(g.takenBy) == len(q.stores) })
+	q.remove(ctx, func(seg *segment) bool { return len(seg.takenBy) == len(q.stores) })
 }
 
 // read appends the bytes of a segment. One that cannot be read leaves the queue, so that it holds up no later one. Its
 // file stays for the next start.
-func (q *queue) read(ctx context.Context, g *segment, to *bytes.Buffer) error {
+func (q *queue) read(ctx context.Context, seg *segment, to *bytes.Buffer) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if g.data != nil {
-		to.Write(g.data)
+	if seg.data != nil {
+		to.Write(seg.data)
 		return nil
 	}
-	body, err := q.files.Get(context.WithoutCancel(ctx), g.key(), 0)
+	body, err := q.files.Get(context.WithoutCancel(ctx), seg.key(), 0)
 	if err == nil {
 		defer body.Close()
-		_, err = io.CopyN(to, body, g.size)
+		_, err = io.CopyN(to, body, seg.size)
 	}
 	if err != nil {
-		q.segments = slices.DeleteFunc(q.segments, func(other *segment) bool { return other == g })
-		return fmt.Errorf("read %s from the queue: %w", g.Span, err)
+		q.segments = slices.DeleteFunc(q.segments, func(other *segment) bool { return other == seg })
+		return fmt.Errorf("read %s from the queue: %w", seg.Span, err)
 	}
 	return nil
 }

@@ -25,17 +25,17 @@ const (
 	// maxBehind is the longest backlog in revisions. etcd reads all of it under a lock for each 1,000 that it sends.
 	maxBehind = 20_000
 
-	probeTime    = 500 * time.Millisecond // between two questions for the cluster's revision
-	switchTime   = 2 * time.Second        // without an answer, after which another member is watched
-	silentProbes = 20                     // after which a watch that is behind, and sends nothing, is ended
-	settleTime   = 50 * time.Millisecond  // for which the questions about new revisions are collected
-	askTime      = time.Second            // for these questions
-	leasesAtOnce = 16
+	probeInterval = 500 * time.Millisecond // between two requests for the cluster's revision
+	probeTimeout  = 2 * time.Second        // without a response, after which another member is watched
+	idleProbes    = 20                     // after which a watch that is behind, and sends nothing, is ended
+	settleTime    = 50 * time.Millisecond  // for which the lookups about new revisions are collected
+	lookupTimeout = time.Second            // for these lookups
+	leasesAtOnce  = 16
 
 	compactedProbes = 4 // after which a compacted revision that has not arrived counts as gone
 
-	segmentSize   = 4 << 20 // at which a segment ends before its interval, because it grows in memory
-	maxUnanswered = 20_000  // further leases without a TTL get the shortest one
+	segmentSize    = 4 << 20 // at which a segment ends before its interval, because it grows in memory
+	maxUnknownTTLs = 20_000  // further leases without a TTL get the shortest one
 )
 
 var errWentBack = errors.New("the cluster lacks revisions that were captured")
@@ -47,15 +47,15 @@ type session struct {
 	member etcd.MemberStatus
 	began  time.Time
 	own    *archive.Stream
-	secret string // of own; see note
+	secret string // of own; see checkpoint
 	isNew  bool   // the stream begins with this session
 
 	backlog     int64 // revisions up to this one are received late
 	unconfirmed int64 // the first revision that a compaction may have cut short, or 0
 	compacted   error // ends the stream unless its last revision still arrives; nil without a compaction
 	previous    probe
-	silent      int
-	pulse       pulse
+	idle        int
+	health      watchHealth
 
 	complete int64           // the last revision with all of its rows
 	digest   string          // of complete; empty if unknown
@@ -63,12 +63,12 @@ type session struct {
 	rows     archive.Digest  // of current
 	row      []byte
 
-	open    archive.Label  // the complete revisions in the writer; zero before it has begun
-	leases  map[int64]bool // of the open segment
-	unasked []int64        // those of them whose TTL is not known yet
+	open      archive.Label  // the complete revisions in the writer; zero before it has begun
+	leases    map[int64]bool // of the open segment
+	newLeases []int64        // those of them whose TTL is not known yet
 }
 
-// A probe is an answer of the cluster: everything that was acknowledged before its time is in its revision.
+// A probe is a response of the cluster: everything that was acknowledged before its time is in its revision.
 type probe = catalog.Moment
 
 // run returns why the session has ended. It stores what it has received.
@@ -79,16 +79,16 @@ func (s *session) run(ctx context.Context) error {
 	var readers sync.WaitGroup
 	defer readers.Wait()
 	reading, stop := context.WithCancelCause(ctx)
-	answers, probes, from := newInbox(), make(chan probe), s.complete+1
+	buffer, probes, from := newWatchBuffer(), make(chan probe), s.complete+1
 	readers.Go(func() {
-		stop(s.client.Watch(reading, s.member.Endpoint, from, func(a *pb.WatchResponse) bool {
-			s.pulse.noteEvents(len(a.Events))
-			return answers.put(reading, a)
+		stop(s.client.Watch(reading, s.member.Endpoint, from, func(r *pb.WatchResponse) bool {
+			s.health.noteEvents(len(r.Events))
+			return buffer.put(reading, r)
 		}))
 	})
-	readers.Go(func() { stop(s.askRegularly(reading, probes)) })
+	readers.Go(func() { stop(s.sendProbes(reading, probes)) })
 	readers.Go(func() { s.watchAccess(reading) })
-	err := s.receive(reading, answers, probes)
+	err := s.receive(reading, buffer, probes)
 	if stop(err); errors.Is(err, etcd.ErrCompacted) {
 		err = fmt.Errorf("revision %d is compacted: %w", s.complete+1, errBroken)
 	} else if errors.Is(err, etcd.ErrTooLarge) {
@@ -116,11 +116,11 @@ func (s *session) findStart(ctx context.Context) (err error) {
 		return err
 	}
 	id := etcd.HexID(s.member.ClusterID)
-	if s.own, s.secret = s.stream, s.note.Secret; s.own == nil { // only sessions change these
+	if s.own, s.secret = s.stream, s.checkpoint.Secret; s.own == nil { // only sessions change these
 		s.own, s.isNew, s.last, s.tag = s.archive.NewStream(id, s.began), true, s.backlog, ""
 		s.secret = rand.Text()
 
-		earlier := archive.ParseStream(s.note.Stream)
+		earlier := archive.ParseStream(s.checkpoint.Stream)
 		if earlier != nil && earlier.ClusterID != id {
 			s.last = s.findRestored(ctx)
 		}
@@ -176,48 +176,48 @@ func (s *session) confirm(ctx context.Context, revision int64) error {
 // accept makes the watch the continuation of the stream.
 func (s *session) accept() {
 	if s.isNew {
-		s.note.begin(s.own, s.secret, s.last, s.tag)
+		s.checkpoint.begin(s.own, s.secret, s.last, s.tag)
 	}
 	s.Log.Info("saving every change between backups", "member", s.member.Label(), "after", s.last, "stream", s.own.Name)
 	s.noteWatching(s.own)
 	s.Tried()
 }
 
-// askRegularly sends probes. A member that is cut off or lags sends no events, but fails here.
-func (s *session) askRegularly(ctx context.Context, to chan<- probe) (err error) {
-	patience := switchTime
+// sendProbes sends probes. A member that is cut off or lags sends no events, but fails here.
+func (s *session) sendProbes(ctx context.Context, to chan<- probe) (err error) {
+	limit := probeTimeout
 	if len(s.client.Endpoints()) == 1 {
-		patience = time.Minute
+		limit = time.Minute
 	}
-	for p := (probe{}); err == nil; err = timeout.Sleep(ctx, probeTime) {
+	for p := (probe{}); err == nil; err = timeout.Sleep(ctx, probeInterval) {
 		p.Time = time.Now()
-		asking, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("%s does not answer", s.member.Label()))
-		p.Revision, err = s.client.Revision(asking, s.member.Endpoint, 0)
-		isSlow := asking.Err() != nil
+		probing, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%s does not answer", s.member.Label()))
+		p.Revision, err = s.client.Revision(probing, s.member.Endpoint, 0)
+		isSlow := probing.Err() != nil
 		switch cancel(); {
 		case err == nil:
-			s.pulse.noteAnswer()
+			s.health.noteResponse()
 			send(ctx, to, p)
-		case !isSlow || !s.pulse.excusesSlowProbe():
+		case !isSlow || !s.health.excusesSlowProbe():
 			return err
 		}
 	}
 	return err
 }
 
-func (s *session) receive(ctx context.Context, answers inbox, probes <-chan probe) (err error) {
+func (s *session) receive(ctx context.Context, buffer watchBuffer, probes <-chan probe) (err error) {
 	tick := time.NewTicker(s.Interval)
 	defer tick.Stop()
 	var settle <-chan time.Time
 	for isDue := false; err == nil; {
 		select {
 		case <-ctx.Done():
-			for err == nil && len(answers.letters) > 0 { // the cluster may never send them again
-				err = s.add(ctx, answers.open(<-answers.letters))
+			for err == nil && len(buffer.responses) > 0 { // the cluster may never send them again
+				err = s.add(ctx, buffer.take(<-buffer.responses))
 			}
 			return cmp.Or(err, context.Cause(ctx))
-		case l := <-answers.letters:
-			if err = s.add(ctx, answers.open(l)); settle == nil && (len(s.unasked) > 0 || s.unconfirmed > 0) {
+		case r := <-buffer.responses:
+			if err = s.add(ctx, buffer.take(r)); settle == nil && (len(s.newLeases) > 0 || s.unconfirmed > 0) {
 				settle = time.After(settleTime)
 			}
 		case p := <-probes:
@@ -241,30 +241,30 @@ func (s *session) compare(p probe) error {
 	if s.complete >= s.last {
 		s.noteProbe(p)
 	}
-	switch s.silent++; {
+	switch s.idle++; {
 	case s.left.Load() == s.own && s.own.Began.After(p.Time):
 		return fmt.Errorf("the clock has stepped back: %w", errBroken)
 	case s.left.Load() == s.own:
 		return fmt.Errorf("a person has chosen between two writers: %w", errBroken)
 	case s.complete >= s.backlog:
-		s.silent = 0
+		s.idle = 0
 	case s.backlog-s.complete > maxBehind+1:
 		return errFarBehind
-	case s.compacted != nil && s.complete < s.last && s.silent > compactedProbes:
+	case s.compacted != nil && s.complete < s.last && s.idle > compactedProbes:
 		return s.compacted
-	case s.silent > silentProbes:
+	case s.idle > idleProbes:
 		return fmt.Errorf("%s does not send revision %d", s.member.Label(), s.complete+1)
 	}
 	return nil
 }
 
-// add writes the events of an answer. The revision in its header can be ahead of them.
-func (s *session) add(ctx context.Context, answer *pb.WatchResponse) (err error) {
-	if answer.GetHeader().GetClusterId() != s.member.ClusterID {
+// add writes the events of a response. The revision in its header can be ahead of them.
+func (s *session) add(ctx context.Context, response *pb.WatchResponse) (err error) {
+	if response.GetHeader().GetClusterId() != s.member.ClusterID {
 		return fmt.Errorf("%s belongs to another cluster now", s.member.Label())
 	}
-	s.silent = 0
-	for _, e := range answer.Events {
+	s.idle = 0
+	for _, e := range response.Events {
 		if revision := e.Kv.ModRevision; revision != s.current.Revision || revision == s.complete {
 			if err = s.endRevision(ctx); err == nil {
 				err = s.beginRevision(revision)
@@ -281,10 +281,10 @@ func (s *session) add(ctx context.Context, answer *pb.WatchResponse) (err error)
 		}
 		s.writer.Row(s.row, e.Type == mvccpb.DELETE)
 		if id := e.Kv.Lease; id != 0 && !s.leases[id] {
-			s.leases[id], s.unasked = true, append(s.unasked, id)
+			s.leases[id], s.newLeases = true, append(s.newLeases, id)
 		}
 	}
-	if answer.Fragment {
+	if response.Fragment {
 		return nil
 	}
 	return s.endRevision(ctx)
@@ -296,7 +296,7 @@ func (s *session) beginRevision(revision int64) error {
 	}
 	now := time.Now()
 	// Without recent probes, this process or the member has been stopped.
-	isLate := revision <= s.backlog || now.Sub(cmp.Or(s.previous.Time, s.began)) > 3*probeTime
+	isLate := revision <= s.backlog || now.Sub(cmp.Or(s.previous.Time, s.began)) > 3*probeInterval
 	s.current, s.rows = archive.Receipt{Revision: revision, Time: now, Late: isLate}, archive.Digest{}
 	if revision <= s.last {
 		return nil
@@ -332,9 +332,9 @@ func (s *session) endRevision(ctx context.Context) error {
 	return nil
 }
 
-// settle asks the member for what the events do not show. Without an answer, the rows are still better than none.
+// settle asks the member for what the events do not show. Without a response, the rows are still better than none.
 func (s *session) settle(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	if s.unconfirmed > 0 {
 		if err := s.confirm(ctx, s.unconfirmed); errors.Is(err, errBroken) {
@@ -342,24 +342,24 @@ func (s *session) settle(ctx context.Context) error {
 			return err
 		}
 	}
-	ttls, errs := make([]int64, len(s.unasked)), make([]error, len(s.unasked))
+	ttls, errs := make([]int64, len(s.newLeases)), make([]error, len(s.newLeases))
 	var group errgroup.Group
 	group.SetLimit(leasesAtOnce)
-	for i, id := range s.unasked {
+	for i, id := range s.newLeases {
 		group.Go(func() error {
 			_, ttls[i], errs[i] = s.client.TimeToLive(ctx, id)
 			return nil
 		})
 	}
 	_ = group.Wait() // each has its own error
-	for i, id := range s.unasked {
+	for i, id := range s.newLeases {
 		if errs[i] == nil {
 			s.writer.Lease(id, ttls[i])
-		} else if len(s.unanswered) < maxUnanswered {
-			s.unanswered = append(s.unanswered, id)
+		} else if len(s.unknownTTLs) < maxUnknownTTLs {
+			s.unknownTTLs = append(s.unknownTTLs, id)
 		}
 	}
-	s.unconfirmed, s.unasked = 0, nil
+	s.unconfirmed, s.newLeases = 0, nil
 	return nil
 }
 
@@ -368,7 +368,7 @@ func (s *session) cut(ctx context.Context) error {
 	if s.open.Last == 0 {
 		return nil
 	}
-	s.unasked, s.unanswered = append(s.unasked, s.unanswered...), nil
+	s.newLeases, s.unknownTTLs = append(s.newLeases, s.unknownTTLs...), nil
 	if err := s.settle(ctx); err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ type destination struct {
 
 // follow makes a stream the one that the guard completes. The caller holds mu.
 func (c *capture) follow(s *archive.Stream) {
-	c.stream, c.start, c.resumed = s, c.note.Start, c.last
+	c.stream, c.start, c.resumed = s, c.checkpoint.Start, c.last
 	for _, d := range c.destinations {
 		d.taken = catalog.Moment{Revision: c.inheritedBy(d)}
 	}
@@ -53,9 +53,9 @@ func (c *capture) follow(s *archive.Stream) {
 // inheritedBy returns the revision of an earlier process up to which the queue has nothing more for a store. What that
 // process had in memory can be in another store alone. The caller holds mu.
 func (c *capture) inheritedBy(d *destination) int64 {
-	for _, g := range c.queue.waitingFor(d.Name) {
-		if g.stream.Name == c.stream.Name {
-			return min(c.resumed, g.First-1)
+	for _, seg := range c.queue.waitingFor(d.Name) {
+		if seg.stream.Name == c.stream.Name {
+			return min(c.resumed, seg.First-1)
 		}
 	}
 	return c.resumed

@@ -24,11 +24,11 @@ type batch []*segment
 // nextBatch returns the oldest segments that a store lacks, or nothing.
 func (q *queue) nextBatch(store string) batch {
 	waiting, size := q.waitingFor(store), int64(0)
-	for i, g := range waiting {
-		if size += g.size; i == 0 {
+	for i, seg := range waiting {
+		if size += seg.size; i == 0 {
 			continue
 		}
-		follows := g.stream.Name == waiting[i-1].stream.Name && g.First == waiting[i-1].Last+1
+		follows := seg.stream.Name == waiting[i-1].stream.Name && seg.First == waiting[i-1].Last+1
 		if !follows || size > batchSize {
 			return waiting[:i]
 		}
@@ -45,15 +45,15 @@ func (b batch) label() archive.Label {
 // send stores a batch.
 func (q *queue) send(ctx context.Context, store archive.Store, b batch) error {
 	var object bytes.Buffer
-	for _, g := range b {
-		if err := q.read(ctx, g, &object); err != nil {
+	for _, seg := range b {
+		if err := q.read(ctx, seg, &object); err != nil {
 			return err
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, uploadTime(int64(object.Len())))
 	defer cancel()
 	_, err := store.Put(ctx, b[0].stream.Key(b.label()), &object)
-	if err != nil && !errors.Is(err, storage.ErrExists) { // it exists if the answer to an earlier attempt was lost
+	if err != nil && !errors.Is(err, storage.ErrExists) { // it exists if the response to an earlier attempt was lost
 		return err
 	}
 	q.noteTaken(ctx, store.Name, b)
@@ -85,7 +85,7 @@ func (c *capture) upload(ctx context.Context, to *destination, isEnding func() b
 
 			c.noteUpload(to, b, err)
 			if err == nil {
-				c.note.advance(b[len(b)-1])
+				c.checkpoint.advance(b[len(b)-1])
 			} else if timeout.Sleep(ctx, retryTime) != nil {
 				return
 			}

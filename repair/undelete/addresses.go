@@ -11,7 +11,7 @@ import (
 
 // An address is a cluster IP or a node port of a Service.
 type address struct {
-	name   string // for a person
+	name   string // for the operator
 	field  string // as the errors of the API server name it
 	remove func()
 }

@@ -29,9 +29,9 @@ const retryTime = 30 * time.Second
 // errWait is an obstacle that may pass.
 var errWait = errors.New("not yet")
 
-// Apply writes the objects; [Plan.Save] comes first. What fails is the Problem of its step. No workload or custom
+// apply writes the objects; [Plan.save] comes first. What fails is the Problem of its step. No workload or custom
 // resource is written while data or a network policy is missing, because it would start without.
-func (p *Plan) Apply(ctx context.Context) error {
+func (p *Plan) apply(ctx context.Context) error {
 	for end := time.Now().Add(retryTime); ; {
 		failed, again := map[*Step]error{}, false
 		var blocking *Step

@@ -37,12 +37,12 @@ func TestNoWorkloadStartsWithoutItsData(t *testing.T) {
 		p.addPast(services, "address", fields{})
 		p.addPast("deployments", "web", fields{})
 
-		err := p.Apply(t.Context())
+		err := p.apply(t.Context())
 		if err != nil || !slices.Equal(api.created, want) {
 			t.Errorf("without %q: created %v, want %v; %v", rejected, api.created, want, err)
 		}
 
-		err = p.Report(io.Discard)
+		err = p.report(io.Discard)
 		if errors.Is(err, ErrPartly) != (rejected != "") {
 			t.Errorf("without %q, the result is %v", rejected, err)
 		}
@@ -55,7 +55,7 @@ func TestDataGetsItsOwnerAfterwards(t *testing.T) {
 	secret := p.addPast(secrets, "password", controlledBy("Deployment", "web"))
 	owner := p.addPast("deployments", "web", fields{})
 
-	err := p.Apply(t.Context())
+	err := p.apply(t.Context())
 	owners := secret.live.Owners()
 	if err != nil || len(owners) != 1 || owners[0].Text("uid") != owner.live.UID() || secret.isMarked() {
 		t.Errorf("the Secret is %v; %v", secret.live, err)

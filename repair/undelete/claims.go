@@ -61,7 +61,7 @@ func (p *Plan) addEarlierClaims(ctx context.Context, volumes map[string]ObjectVe
 					"it was deleted earlier, and its data was on %s: first undelete %s", volume, claim)}
 				p.Steps = append(p.Steps, p.steps[claim])
 			} else if live == nil {
-				p.Doubts = append(p.Doubts, fmt.Sprintf("%s had no data then; if it had some earlier, first undelete %s",
+				p.Warnings = append(p.Warnings, fmt.Sprintf("%s had no data then; if it had some earlier, first undelete %s",
 					s.Ref(), claim))
 			}
 		}

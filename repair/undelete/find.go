@@ -18,9 +18,9 @@ type Past struct {
 	history.Point
 	Cluster string        // its name in commands; the caller sets it
 	Root    ObjectVersion // of a release, its newest record
-	// Deletion is the beginning of the deletion, or the last change. It is zero if a person has named the state.
+	// Deletion is the beginning of the deletion, or the last change. It is zero if the operator has named the state.
 	Deletion ObjectChange
-	Doubts   []string // why another deletion may be meant
+	Warnings []string // why another deletion may be meant
 
 	release kube.Release  // zero unless a release was asked for
 	going   ObjectVersion // what was being deleted in this state, and takes the root with it
@@ -38,18 +38,18 @@ func (p Past) subject() string {
 	return p.Root.ObjectID.String()
 }
 
-// A Target is what a person asks for: the one object that its query selects, or a release.
-type Target struct {
+// A target is what the operator asks for: the one object that its query selects, or a release.
+type target struct {
 	Query
-	// OrChange lets [Find] take the last change of an object, if no deletion follows it.
+	// OrChange lets [ObjectReader.findPast] take the last change of an object, if no deletion follows it.
 	OrChange bool
 
 	release kube.Release
 }
 
-func (t Target) isRelease() bool { return t.release != kube.Release{} }
+func (t target) isRelease() bool { return t.release != kube.Release{} }
 
-func (t Target) String() string {
+func (t target) String() string {
 	if t.isRelease() {
 		return fmt.Sprintf("release/%s in namespace %s", t.release.Name, t.release.Namespace)
 	}
@@ -57,23 +57,23 @@ func (t Target) String() string {
 }
 
 // get returns the object at a point, or the zero value.
-func (t Target) get(ctx context.Context, r *ObjectReader, p history.Point) (ObjectVersion, error) {
+func (t target) get(ctx context.Context, r *ObjectReader, p history.Point) (ObjectVersion, error) {
 	if t.isRelease() {
 		return t.getNewestRecord(ctx, r, p)
 	}
 	return r.Get(ctx, p, t.Query)
 }
 
-// hasChanges reports whether a change can name a state. That of a container says nothing about its contents.
-func (t Target) hasChanges() bool {
+// hasChanges reports whether a change can name a state. That of a container shows nothing about its contents.
+func (t target) hasChanges() bool {
 	return !t.isRelease() && t.Kinds[0].Dir != namespaces && t.Kinds[0].Dir != definitions
 }
 
 // windows are searched one after the other, because most mistakes are noticed soon.
 var windows = []string{"1h ago", "24h ago", "7d ago"}
 
-// At returns the object that q names in a state that a person has named.
-func At(ctx context.Context, r *ObjectReader, q Target, p history.Point) (Past, error) {
+// pastAt returns the object that q names in a state that the operator has named.
+func (r *ObjectReader) pastAt(ctx context.Context, q target, p history.Point) (Past, error) {
 	if p.Partial() {
 		return Past{}, p.RefusePartial()
 	}
@@ -81,7 +81,7 @@ func At(ctx context.Context, r *ObjectReader, q Target, p history.Point) (Past, 
 	going := root
 	for _, id := range containersOf(root.ObjectID) {
 		if err == nil && !going.IsGoing() {
-			going, err = r.Get(ctx, p, only(id))
+			going, err = r.Get(ctx, p, queryFor(id))
 		}
 	}
 	switch {
@@ -108,14 +108,14 @@ func containersOf(id ObjectID) (all []ObjectID) {
 	return all
 }
 
-// Find returns the last state before the last deletion of the object that q names began. If only an earlier state is
-// known, the error is an [agents.Refusal]. With OrChange, a later change counts instead.
-func Find(ctx context.Context, r *ObjectReader, q Target) (Past, error) {
+// findPast returns the last state before the last deletion of the object that q names began. If only an earlier state
+// is known, the error is an [agents.Refusal]. With OrChange, a later change counts instead.
+func (r *ObjectReader) findPast(ctx context.Context, q target) (Past, error) {
 	var last int64
-	var doubts []string
+	var warnings []string
 	var later ObjectChange
 	if _, err := r.Live(ctx); err != nil {
-		doubts = []string{"etcd cannot be read, so a recent deletion may be missed"}
+		warnings = []string{"etcd cannot be read, so a recent deletion may be missed"}
 	}
 	for _, since := range windows {
 		first, err := r.FirstChange(ctx, since)
@@ -130,26 +130,26 @@ func Find(ctx context.Context, r *ObjectReader, q Target) (Past, error) {
 			return Past{}, err
 		}
 		for i, part := range slices.Backward(parts) {
-			if change, err := findChange(ctx, r, q, part); err != nil {
+			if change, err := r.findChange(ctx, q, part); err != nil {
 				return Past{}, err
 			} else if change.Revision > 0 && q.OrChange {
-				past, err := before(ctx, r, q, change)
-				past.Doubts = doubts
+				past, err := r.pastBefore(ctx, q, change)
+				past.Warnings = warnings
 				return past, err
 			} else if later.Revision == 0 {
 				later = change
 			}
-			if deletion, err := findDeletion(ctx, r, q, part); err != nil {
+			if deletion, err := r.findDeletion(ctx, q, part); err != nil {
 				return Past{}, err
 			} else if deletion.Revision > 0 {
-				past, err := before(ctx, r, q, deletion)
+				past, err := r.pastBefore(ctx, q, deletion)
 				past.later = later
-				past.Doubts = append(doubts, describeEarlier(ctx, r, q, parts[max(0, i-1):i+1], past.Revision)...)
-				past.Doubts = append(past.Doubts, describeUninstalled(ctx, r, past, parts[max(0, i-1):i+1])...)
+				past.Warnings = append(warnings, r.describeEarlier(ctx, q, parts[max(0, i-1):i+1], past.Revision)...)
+				past.Warnings = append(past.Warnings, r.describeUninstalled(ctx, past, parts[max(0, i-1):i+1])...)
 				return past, err
 			}
-			if part.IsGap() && part.NextLine == "" && doubts == nil {
-				doubts = []string{fmt.Sprintf("revisions %d to %d are in no backup: a version that was created and deleted "+
+			if part.IsGap() && part.NextLine == "" && warnings == nil {
+				warnings = []string{fmt.Sprintf("revisions %d to %d are in no backup: a version that was created and deleted "+
 					"in them is lost", part.First, part.Last)}
 			}
 		}
@@ -158,11 +158,11 @@ func Find(ctx context.Context, r *ObjectReader, q Target) (Past, error) {
 		}
 	}
 	return Past{}, fmt.Errorf("%w: no deletion of %s is known in the last seven days; %s", catalog.ErrNothingToRestore, q,
-		history.JoinNotes(append(doubts, q.describeOtherWays())...))
+		history.JoinNotes(append(warnings, q.describeOtherWays())...))
 }
 
-// describeOtherWays returns what a person can try if no deletion is known.
-func (t Target) describeOtherWays() string {
+// describeOtherWays returns what the operator can try if no deletion is known.
+func (t target) describeOtherWays() string {
 	const at = "--at names a state in which it existed, and kube log shows all namespaces"
 	switch dir := t.Kinds[0].Dir; {
 	case dir == namespaces:
@@ -175,7 +175,7 @@ func (t Target) describeOtherWays() string {
 
 // findChange returns the last change of more than the status, or the zero value if a deletion follows it. An overwrite
 // is no change, so that the same command does not bring the mistake back.
-func findChange(ctx context.Context, r *ObjectReader, q Target, part history.Part) (last ObjectChange, _ error) {
+func (r *ObjectReader) findChange(ctx context.Context, q target, part history.Part) (last ObjectChange, _ error) {
 	if !q.hasChanges() || part.IsGap() {
 		return last, nil
 	}
@@ -192,14 +192,14 @@ func findChange(ctx context.Context, r *ObjectReader, q Target, part history.Par
 	return last, nil
 }
 
-// describeEarlier returns a doubt if the parts have another deletion up to a revision. What was deleted last may then
+// describeEarlier returns a warning if the parts have another deletion up to a revision. What was deleted last may then
 // be an empty replacement.
-func describeEarlier(ctx context.Context, r *ObjectReader, q Target, parts []history.Part, last int64) []string {
+func (r *ObjectReader) describeEarlier(ctx context.Context, q target, parts []history.Part, last int64) []string {
 	for _, part := range slices.Backward(parts) {
 		if part.Last = min(part.Last, last); part.IsGap() || part.First > part.Last {
 			continue
 		}
-		if c, _ := findDeletion(ctx, r, q, part); c.Revision > 0 {
+		if c, _ := r.findDeletion(ctx, q, part); c.Revision > 0 {
 			return []string{fmt.Sprintf("it had been deleted before, by %s, and was created anew; the earlier one is --at %d",
 				c.Before.Format(time.RFC3339), c.Revision-1)}
 		}
@@ -208,9 +208,9 @@ func describeEarlier(ctx context.Context, r *ObjectReader, q Target, parts []his
 }
 
 // findDeletion returns the last deletion in a part of the history, or the zero value. For a gap, it has no What.
-func findDeletion(ctx context.Context, r *ObjectReader, q Target, part history.Part) (last ObjectChange, _ error) {
+func (r *ObjectReader) findDeletion(ctx context.Context, q target, part history.Part) (last ObjectChange, _ error) {
 	if part.IsGap() {
-		p, err := resolve(ctx, r, part.First-1)
+		p, err := r.pointOf(ctx, part.First-1)
 		if err != nil {
 			return last, context.Cause(ctx) // nothing is known before the gap
 		}
@@ -218,7 +218,7 @@ func findDeletion(ctx context.Context, r *ObjectReader, q Target, part history.P
 		if err != nil || earlier.Revision == 0 || q.isRelease() && earlier.IsGoing() {
 			return last, err
 		}
-		if p, err = resolve(ctx, r, part.Last); err == nil && p.Exact() {
+		if p, err = r.pointOf(ctx, part.Last); err == nil && p.Exact() {
 			if later, err := q.get(ctx, r, p); err != nil || q.continues(earlier, later) {
 				return last, err
 			}
@@ -242,19 +242,19 @@ func findDeletion(ctx context.Context, r *ObjectReader, q Target, part history.P
 }
 
 // continues reports whether a later version shows that there was no deletion since an earlier one.
-func (t Target) continues(earlier, later ObjectVersion) bool {
+func (t target) continues(earlier, later ObjectVersion) bool {
 	isUpgrade := t.isRelease() && t.versionOf(later.ObjectID) > t.versionOf(earlier.ObjectID)
 	return (later.UID == earlier.UID || isUpgrade) && !later.IsGoing()
 }
 
-// before returns the last state before a deletion in which neither the object nor a container was terminating.
-func before(ctx context.Context, r *ObjectReader, q Target, deletion ObjectChange) (Past, error) {
+// pastBefore returns the last state before a deletion in which neither the object nor a container was terminating.
+func (r *ObjectReader) pastBefore(ctx context.Context, q target, deletion ObjectChange) (Past, error) {
 	for { // the revision falls in each round
-		p, err := resolve(ctx, r, deletion.Revision-1)
+		p, err := r.pointOf(ctx, deletion.Revision-1)
 		if err != nil {
 			return Past{}, err
 		}
-		past, err := At(ctx, r, q, p)
+		past, err := r.pastAt(ctx, q, p)
 		if past.going.IsGoing() {
 			deletion = ObjectChange{What: Deleting, Revision: past.going.Revision}
 			continue
@@ -269,6 +269,6 @@ func before(ctx context.Context, r *ObjectReader, q Target, deletion ObjectChang
 	}
 }
 
-func resolve(ctx context.Context, r *ObjectReader, revision int64) (history.Point, error) {
+func (r *ObjectReader) pointOf(ctx context.Context, revision int64) (history.Point, error) {
 	return r.Resolve(ctx, history.Request{At: strconv.FormatInt(revision, 10), Writes: true})
 }

@@ -22,9 +22,9 @@ type API interface {
 	Server() string
 }
 
-// RefuseForeign returns an [agents.Refusal] unless the API server is shown to be that of the backups: by the uid of an
-// object that is never deleted, and that the caller may read.
-func RefuseForeign(ctx context.Context, r *ObjectReader, api API, past Past) error {
+// refuseOtherServer returns an [agents.Refusal] unless the API server is shown to be that of the backups: by the uid of
+// an object that is never deleted, and that the caller may read.
+func (r *ObjectReader) refuseOtherServer(ctx context.Context, api API, past Past) error {
 	why := "you may not read namespace/kube-system, which shows that"
 	for _, id := range landmarks(past.Root.ObjectID) {
 		live, err := api.Get(ctx, pathOf(id, "v1"))
@@ -33,12 +33,12 @@ func RefuseForeign(ctx context.Context, r *ObjectReader, api API, past Past) err
 		} else if live == nil {
 			continue
 		}
-		stored, err := r.Get(ctx, past.Point, only(id))
+		stored, err := r.Get(ctx, past.Point, queryFor(id))
 		if err != nil {
 			return err
 		}
 		if why = id.String() + " has another uid there"; stored.UID == live.UID() {
-			why = describeCopy(ctx, r, api, past)
+			why = r.describeCopy(ctx, api, past)
 		}
 		break
 	}
@@ -63,7 +63,7 @@ func landmarks(id ObjectID) []ObjectID {
 
 // describeCopy returns what shows that a cluster with the same uids is a copy, or "". A restore raises the revision by
 // a billion.
-func describeCopy(ctx context.Context, r *ObjectReader, api API, past Past) string {
+func (r *ObjectReader) describeCopy(ctx context.Context, api API, past Past) string {
 	const far = 500_000_000
 	own := past.Last
 	if live, err := r.Live(ctx); err == nil {

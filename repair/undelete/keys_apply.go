@@ -34,7 +34,7 @@ func applyKeys(ctx context.Context, f *history.Finder, client *etcd.Client, to b
 	// A key that is left alone is not saved, so that the undo leaves it alone, too.
 	writes := slices.DeleteFunc(slices.Clone(steps), func(s KeyStep) bool { return changed[s.Key()] })
 	if len(writes) > 0 {
-		if o.Saved, err = save(ctx, f, client, to, writes); err != nil {
+		if o.Saved, err = saveKeys(ctx, f, client, to, writes); err != nil {
 			return o, fmt.Errorf("nothing was written, because the keys cannot be saved first: %w", err)
 		}
 	}

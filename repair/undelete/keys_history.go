@@ -15,8 +15,6 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// This file finds the states for a request that names none.
-
 // maxOffers limits the deletions that a refusal lists.
 const maxOffers = 8
 

@@ -45,7 +45,7 @@ type keyQuery struct {
 	// IsRedirected means that a flag has replaced the endpoints of a configuration.
 	IsRedirected bool
 
-	OtherCluster, IgnoreQuota bool // the answers to refusals
+	OtherCluster, IgnoreQuota bool // allow what would be refused
 }
 
 func (r keyQuery) ranges() (all []dbfile.KeyRange) {
@@ -74,8 +74,8 @@ type KeysPlan struct {
 	// IsIncomplete means that a requested key will not get, or may not get, the value that was asked for. Keys that are
 	// skipped below a prefix do not count, unless the prefix has no others.
 	IsIncomplete bool
-	// HasDoubts means that only an earlier state than the one asked for is known for some keys.
-	HasDoubts bool
+	// HasUncertainKeys means that only an earlier state than the one asked for is known for some keys.
+	HasUncertainKeys bool
 
 	selections []selection // for a key in several selections, the first one counts
 }
@@ -159,10 +159,10 @@ func newKeysPlan(ctx context.Context, f *history.Finder, client *etcd.Client, r 
 			})
 		}
 	case !r.Point.Exact():
-		var d doubt
-		d, err = findDoubt(ctx, f, r, differences)
+		var uncertain uncertainKeys
+		uncertain, err = findUncertainKeys(ctx, f, r, differences)
 		wentOn := func(m etcd.MemberStatus) bool { return m.Revision != r.Point.Revision }
-		rules.Uncertain, p.HasDoubts = d.covers, d.unseen && slices.ContainsFunc(members, wentOn)
+		rules.Uncertain, p.HasUncertainKeys = uncertain.covers, uncertain.unseen && slices.ContainsFunc(members, wentOn)
 	}
 	if err != nil {
 		return p, err
@@ -174,7 +174,7 @@ func newKeysPlan(ctx context.Context, f *history.Finder, client *etcd.Client, r 
 				return p, err
 			}
 		}
-		p.Steps, p.HasDoubts = append(p.Steps, s), p.HasDoubts || s.Uncertain
+		p.Steps, p.HasUncertainKeys = append(p.Steps, s), p.HasUncertainKeys || s.Uncertain
 	}
 	if err := p.findUnmet(ctx, f, r); err != nil {
 		return p, err
@@ -261,7 +261,7 @@ func (p *KeysPlan) findUnmet(ctx context.Context, f *history.Finder, r keyQuery)
 		}
 	}
 
-	p.IsIncomplete = p.IsIncomplete || p.HasDoubts || len(p.Unknown) > 0 || p.IsSearchCut()
+	p.IsIncomplete = p.IsIncomplete || p.HasUncertainKeys || len(p.Unknown) > 0 || p.IsSearchCut()
 	return nil
 }
 

@@ -119,7 +119,7 @@ func (r KeysRequest) chooseExitCode(plan KeysPlan, done KeysOutcome) int {
 	switch {
 	case r.DryRun && !plan.IsSearchCut(): // otherwise the plan itself may be incomplete
 		return exitcode.OK
-	case len(plan.Unknown) >= requested && !plan.HasDoubts:
+	case len(plan.Unknown) >= requested && !plan.HasUncertainKeys:
 		return exitcode.Nothing
 	case plan.IsIncomplete, done.Left > 0: // a client has changed them meanwhile, or they are too large
 		return exitcode.Partly

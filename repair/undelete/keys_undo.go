@@ -25,8 +25,8 @@ const (
 	revisionOfSavedKeys = 3
 )
 
-// save stores the partial database for the steps, none of which is skipped, and returns its ID.
-func save(ctx context.Context, f *history.Finder, client *etcd.Client, to backup.SafetyCopyPlaces,
+// saveKeys stores the partial database for the steps, none of which is skipped, and returns its ID.
+func saveKeys(ctx context.Context, f *history.Finder, client *etcd.Client, to backup.SafetyCopyPlaces,
 	steps []KeyStep) (string, error) {
 	file, err := f.Temp()
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/kubeapi"
 )
 
-// relations say which objects of the past state are deleted with which.
+// relations record which objects of the past state are deleted together.
 type relations struct {
 	uids      map[ObjectID]string
 	contents  map[ObjectID][]ObjectID // of a namespace or a definition; the Endpoints of a Service
@@ -21,27 +21,27 @@ type relations struct {
 	claims    []ObjectID
 }
 
-func (g *relations) add(s ObjectVersion) {
-	g.uids[s.ObjectID] = s.UID
+func (rel *relations) add(s ObjectVersion) {
+	rel.uids[s.ObjectID] = s.UID
 	containers := containersOf(s.ObjectID)
 	if s.Dir == endpoints {
 		containers = append(containers, ObjectID{Dir: services, Namespace: s.Namespace, Name: s.Name})
 	}
 	for _, id := range containers {
-		g.contents[id] = append(g.contents[id], s.ObjectID)
+		rel.contents[id] = append(rel.contents[id], s.ObjectID)
 	}
 	for _, uid := range append(s.Owners, s.Annotations[accountUID]) {
 		if uid != "" {
-			g.owned[uid] = append(g.owned[uid], s.ObjectID)
+			rel.owned[uid] = append(rel.owned[uid], s.ObjectID)
 		}
 	}
 	if release, version := recordOf(s.ObjectID); version > 0 {
-		g.released[release] = append(g.released[release], s.ObjectID)
+		rel.released[release] = append(rel.released[release], s.ObjectID)
 	} else if release, ok := kube.ReleaseOf(s.Annotations); ok {
-		g.released[release], g.installed[s.ObjectID] = append(g.released[release], s.ObjectID), s
+		rel.released[release], rel.installed[s.ObjectID] = append(rel.released[release], s.ObjectID), s
 	}
 	if s.Dir == Claims {
-		g.claims = append(g.claims, s.ObjectID)
+		rel.claims = append(rel.claims, s.ObjectID)
 	}
 }
 
@@ -49,11 +49,11 @@ func (g *relations) add(s ObjectVersion) {
 // release, the Endpoints of a Service, the tokens of an account, and all that these own. The claims of a workload
 // count, so that it gets no empty ones. An object that cannot be read counts unless it exists and has other owners.
 func (p *Plan) findMembers(ctx context.Context, r *ObjectReader) (map[ObjectID]bool, error) {
-	g := &relations{uids: map[ObjectID]string{}, contents: map[ObjectID][]ObjectID{},
+	rel := &relations{uids: map[ObjectID]string{}, contents: map[ObjectID][]ObjectID{},
 		owned: map[string][]ObjectID{}, released: map[kube.Release][]ObjectID{},
 		installed: map[ObjectID]ObjectVersion{}}
 	belongs := map[ObjectID]bool{}
-	for s, err := range r.ListAll(ctx, p.Point) {
+	for s, err := range r.listAll(ctx, p.Point) {
 		switch {
 		case err != nil:
 			return nil, err
@@ -65,14 +65,14 @@ func (p *Plan) findMembers(ctx context.Context, r *ObjectReader) (map[ObjectID]b
 			p.unread = append(p.unread, s.ObjectID)
 		}
 		p.ids[s.UID] = s.ObjectID
-		g.add(s)
+		rel.add(s)
 	}
 	if p.Partial() {
 		return belongs, nil
 	}
 	for queue := []ObjectID{p.Root.ObjectID}; len(queue) > 0; queue = queue[1:] {
 		if id := queue[0]; !belongs[id] {
-			below, err := p.findBelow(ctx, g, id)
+			below, err := p.findBelow(ctx, rel, id)
 			if err != nil {
 				return nil, err
 			}
@@ -91,20 +91,20 @@ func (p *Plan) findMembers(ctx context.Context, r *ObjectReader) (map[ObjectID]b
 }
 
 // findBelow returns the objects that return with one member.
-func (p *Plan) findBelow(ctx context.Context, g *relations, id ObjectID) ([]ObjectID, error) {
-	below := slices.Clone(g.owned[g.uids[id]])
+func (p *Plan) findBelow(ctx context.Context, rel *relations, id ObjectID) ([]ObjectID, error) {
+	below := slices.Clone(rel.owned[rel.uids[id]])
 	if release, version := recordOf(id); version > 0 && (id != p.Root.ObjectID || release == p.release) {
-		below = append(below, g.released[release]...)
+		below = append(below, rel.released[release]...)
 	}
-	stored, isNamed := g.installed[id]
+	stored, isNamed := rel.installed[id]
 	if id == p.Root.ObjectID {
 		stored, isNamed = p.Root, true
 	}
 	if !isNamed {
-		return append(below, g.contents[id]...), nil
+		return append(below, rel.contents[id]...), nil
 	}
 	o, _ := stored.Decode() // its step reports the error
-	below = append(below, claimsOf(id, o, g.claims)...)
+	below = append(below, claimsOf(id, o, rel.claims)...)
 	if id != p.Root.ObjectID && (id.Dir == namespaces || id.Dir == definitions) {
 		// What others keep in a container of a release is theirs, unless it was deleted with the container.
 		live, err := p.api.Get(ctx, pathOf(id, o.Text("apiVersion")))
@@ -115,5 +115,5 @@ func (p *Plan) findBelow(ctx context.Context, g *relations, id ObjectID) ([]Obje
 			return below, nil
 		}
 	}
-	return append(below, g.contents[id]...), nil
+	return append(below, rel.contents[id]...), nil
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/kubeapi"
 )
 
-// A ObjectDiff is the unified diff of the YAML of one object.
+// An ObjectDiff is the unified diff of the YAML of one object.
 type ObjectDiff struct {
 	ObjectID
 	Text   string

@@ -11,7 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/message"
 )
 
-// A ObjectKind is a kind of objects.
+// An ObjectKind is a kind of objects.
 type ObjectKind struct {
 	Dir      string // of its keys, below the prefix
 	Resource string // its plural in the API

@@ -20,7 +20,7 @@ const (
 	Deleted       = "deleted"
 )
 
-// A ObjectChange is one write of an object, between two times. They are zero if unknown.
+// An ObjectChange is one write of an object, between two times. They are zero if unknown.
 type ObjectChange struct {
 	ObjectID
 	What          string
@@ -34,12 +34,12 @@ type ObjectChange struct {
 func (r *ObjectReader) Changes(ctx context.Context, parts []history.Part, q Query,
 	keep func(ObjectID) bool) iter.Seq2[ObjectChange, error] {
 	return func(yield func(ObjectChange, error) bool) {
-		l := log{ObjectReader: r, q: q, last: map[string]history.Key{}}
-		for _, l.part = range parts {
-			if l.part.IsGap() {
-				l.last, l.hasBase = map[string]history.Key{}, false
+		cl := changeClassifier{ObjectReader: r, q: q, last: map[string]history.Key{}}
+		for _, cl.part = range parts {
+			if cl.part.IsGap() {
+				cl.last, cl.hasBase = map[string]history.Key{}, false
 			}
-			for k, err := range history.Changes(ctx, r.Finder, l.part, r.rangeOf(q)) {
+			for k, err := range history.Changes(ctx, r.Finder, cl.part, r.rangeOf(q)) {
 				if err != nil {
 					yield(ObjectChange{}, err)
 					return
@@ -49,14 +49,14 @@ func (r *ObjectReader) Changes(ctx context.Context, parts []history.Part, q Quer
 					continue
 				}
 				c := ObjectChange{ObjectID: id, Revision: k.ModRevision}
-				c.What, c.IsOwn = l.describe(ctx, id, k)
-				if l.last[k.Key] = k; k.Deleted {
-					delete(l.last, k.Key)
+				c.What, c.IsOwn = cl.describe(ctx, id, k)
+				if cl.last[k.Key] = k; k.Deleted {
+					delete(cl.last, k.Key)
 				}
-				if c.After, c.Before = l.part.Written(k.ModRevision); c.After.Before(l.after) {
-					c.After = l.after
+				if c.After, c.Before = cl.part.Written(k.ModRevision); c.After.Before(cl.after) {
+					c.After = cl.after
 				}
-				if l.after = c.After; c.What != "" && !yield(c, nil) {
+				if cl.after = c.After; c.What != "" && !yield(c, nil) {
 					return
 				}
 			}
@@ -64,8 +64,8 @@ func (r *ObjectReader) Changes(ctx context.Context, parts []history.Part, q Quer
 	}
 }
 
-// A log compares each version of an object with the one before.
-type log struct {
+// A changeClassifier compares each version of an object with the one before.
+type changeClassifier struct {
 	*ObjectReader
 	q       Query
 	part    history.Part
@@ -75,21 +75,21 @@ type log struct {
 }
 
 // describe returns what a write has done, or "" if the labels do not match. For isOwn, see [ObjectChange].
-func (l *log) describe(ctx context.Context, id ObjectID, k history.Key) (what string, isOwn bool) {
+func (cl *changeClassifier) describe(ctx context.Context, id ObjectID, k history.Key) (what string, isOwn bool) {
 	what = map[bool]string{true: Deleted, false: Created}[k.Deleted]
-	if k.Version.Version <= 1 && l.q.Labels == nil {
+	if k.Version.Version <= 1 && cl.q.Labels == nil {
 		return what, false
 	}
 	var before, after ObjectVersion
 	if k.Version.Version != 1 {
-		before = l.readEarlier(ctx, id, k)
+		before = cl.readEarlier(ctx, id, k)
 	}
 	if !k.Deleted {
-		after = l.read(ctx, id, k)
+		after = cl.read(ctx, id, k)
 	}
 	switch {
-	case (k.Deleted || !after.matches(l.q)) &&
-		(before.Revision > 0 && !before.matches(l.q) || before.Revision == 0 && !k.Deleted):
+	case (k.Deleted || !after.matches(cl.q)) &&
+		(before.Revision > 0 && !before.matches(cl.q) || before.Revision == 0 && !k.Deleted):
 		return "", false
 	case k.Version.Version <= 1:
 		return what, false
@@ -103,35 +103,35 @@ func (l *log) describe(ctx context.Context, id ObjectID, k history.Key) (what st
 }
 
 // readEarlier returns the version before a write, or the zero value.
-func (l *log) readEarlier(ctx context.Context, id ObjectID, k history.Key) ObjectVersion {
-	if _, known := l.last[k.Key]; !known && !l.hasBase {
-		l.hasBase = true
-		l.readBase(ctx)
+func (cl *changeClassifier) readEarlier(ctx context.Context, id ObjectID, k history.Key) ObjectVersion {
+	if _, known := cl.last[k.Key]; !known && !cl.hasBase {
+		cl.hasBase = true
+		cl.readBase(ctx)
 	}
-	earlier, known := l.last[k.Key]
+	earlier, known := cl.last[k.Key]
 	if !known || !k.Deleted && (earlier.CreateRevision != k.CreateRevision ||
 		earlier.Version.Version+1 != k.Version.Version) {
 		return ObjectVersion{}
 	}
-	return l.read(ctx, id, earlier)
+	return cl.read(ctx, id, earlier)
 }
 
-func (l *log) readBase(ctx context.Context) {
-	p, err := l.part.Source.At(l.part.First-1), error(nil)
+func (cl *changeClassifier) readBase(ctx context.Context) {
+	p, err := cl.part.Source.At(cl.part.First-1), error(nil)
 	if p.Kind == history.KindChanges {
-		p, err = l.Resolve(ctx, history.Request{At: strconv.FormatInt(p.Revision, 10)})
+		p, err = cl.Resolve(ctx, history.Request{At: strconv.FormatInt(p.Revision, 10)})
 	}
 	var keys iter.Seq2[history.Key, error]
 	if err == nil {
-		keys, err = history.Keys(ctx, l.Finder, p, l.rangeOf(l.q))
+		keys, err = history.Keys(ctx, cl.Finder, p, cl.rangeOf(cl.q))
 	}
 	if err != nil {
-		l.Say("warning: the first change of each object may be one of its status: %v", err)
+		cl.Say("warning: the first change of each object may be one of its status: %v", err)
 		return
 	}
 	for k, err := range keys {
-		if _, known := l.last[k.Key]; !known && err == nil {
-			l.last[k.Key] = k
+		if _, known := cl.last[k.Key]; !known && err == nil {
+			cl.last[k.Key] = k
 		}
 	}
 }

@@ -106,7 +106,7 @@ func (r *ObjectReader) NewQuery(ctx context.Context, s Selector, points ...histo
 	if q.Name = name; named && name == "" || strings.Contains(name, "/") {
 		return q, message.Usage("%s: expected KIND, or one KIND/NAME", strings.Join(s.Words, " "))
 	}
-	q.Kinds, err = r.FindKinds(ctx, kinds, func() []history.Point {
+	q.Kinds, err = r.findKinds(ctx, kinds, func() []history.Point {
 		if points == nil {
 			stored, _ := r.Resolve(ctx, history.Request{})
 			running, _ := r.PointAt(ctx, "now")

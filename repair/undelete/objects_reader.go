@@ -45,8 +45,8 @@ type Query struct {
 	Labels    func(map[string]string) bool
 }
 
-// only returns the query for one object.
-func only(id ObjectID) Query {
+// queryFor returns the query for one object.
+func queryFor(id ObjectID) Query {
 	return Query{Kinds: []ObjectKind{{Dir: id.Dir}}, Name: id.Name, Namespace: id.Namespace}
 }
 
@@ -89,9 +89,9 @@ func (r *ObjectReader) rangeOf(q Query) dbfile.KeyRange {
 // ErrKind means that a word names no kind, or several.
 var ErrKind = errors.New("unknown kind")
 
-// FindKinds returns the kinds in a list such as "deploy,svc". Custom kinds are those that are defined in one of the
+// findKinds returns the kinds in a list such as "deploy,svc". Custom kinds are those that are defined in one of the
 // states that points returns, or are written as PLURAL.GROUP.
-func (r *ObjectReader) FindKinds(ctx context.Context, list string,
+func (r *ObjectReader) findKinds(ctx context.Context, list string,
 	points func() []history.Point) (kinds []ObjectKind, err error) {
 	for word := range strings.SplitSeq(strings.ToLower(list), ",") {
 		called := func(all map[string]ObjectKind) []ObjectKind {
@@ -124,7 +124,7 @@ func (r *ObjectReader) FindKinds(ctx context.Context, list string,
 func (r *ObjectReader) readDefinitions(ctx context.Context, points []history.Point) (map[string]ObjectKind, error) {
 	defined := map[string]ObjectKind{}
 	for _, p := range points {
-		for s, err := range r.List(ctx, p, only(ObjectID{Dir: definitions})) {
+		for s, err := range r.List(ctx, p, queryFor(ObjectID{Dir: definitions})) {
 			if err != nil {
 				return nil, err
 			}
@@ -136,7 +136,7 @@ func (r *ObjectReader) readDefinitions(ctx context.Context, points []history.Poi
 	return defined, nil
 }
 
-// A ObjectVersion is one version of an object.
+// An ObjectVersion is one version of an object.
 type ObjectVersion struct {
 	ObjectID
 	kube.Metadata
@@ -189,9 +189,9 @@ func (r *ObjectReader) List(ctx context.Context, p history.Point, q Query) iter.
 	}
 }
 
-// ListAll yields all objects at a point, also those of OpenShift's own kinds. These have the IDs of custom resources.
+// listAll yields all objects at a point, also those of OpenShift's own kinds. These have the IDs of custom resources.
 // An error is yielded last.
-func (r *ObjectReader) ListAll(ctx context.Context, p history.Point) iter.Seq2[ObjectVersion, error] {
+func (r *ObjectReader) listAll(ctx context.Context, p history.Point) iter.Seq2[ObjectVersion, error] {
 	return func(yield func(ObjectVersion, error) bool) {
 		for s, err := range r.List(ctx, p, Query{}) {
 			if !yield(s, err) || err != nil {
@@ -213,8 +213,8 @@ func (r *ObjectReader) ListAll(ctx context.Context, p history.Point) iter.Seq2[O
 	}
 }
 
-// KeyOf returns the key of an object in etcd.
-func (r *ObjectReader) KeyOf(id ObjectID) string {
+// keyOf returns the key of an object in etcd.
+func (r *ObjectReader) keyOf(id ObjectID) string {
 	return r.Prefix + path.Join(id.Dir, id.Namespace, id.Name)
 }
 

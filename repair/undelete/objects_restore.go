@@ -60,21 +60,21 @@ func RestoreObjects(ctx context.Context, reader *ObjectReader, r ObjectsRequest,
 		}
 	}
 
-	saved, err := plan.Save(ctx, reader, reader.places)
+	saved, err := plan.save(ctx, reader)
 	if err != nil {
 		return nil, fmt.Errorf("nothing was written, because the present objects cannot be saved first: %w", err)
 	}
 	if saved != "" {
 		op.ShowSaved(saved)
 	}
-	if err := plan.Apply(ctx); err != nil {
+	if err := plan.apply(ctx); err != nil {
 		return plan, err
 	}
 	waits := func(what string) { reader.Say("waiting up to %s for %s", r.Timeout, what) }
-	if err := plan.Await(ctx, r.Timeout, waits); err != nil {
+	if err := plan.await(ctx, r.Timeout, waits); err != nil {
 		return plan, err
 	}
-	return plan, plan.Report(op.Output())
+	return plan, plan.report(op.Output())
 }
 
 // plan compares the past with the objects of the API server, after a deletion that is under way has ended.
@@ -85,7 +85,7 @@ func (r ObjectsRequest) plan(ctx context.Context, reader *ObjectReader) (*Plan, 
 	}
 	past, err := r.findPast(ctx, reader)
 	if err == nil && !r.OtherCluster {
-		err = RefuseForeign(ctx, reader, api, past)
+		err = reader.refuseOtherServer(ctx, api, past)
 	}
 	if err != nil {
 		return nil, err
@@ -107,13 +107,13 @@ func (r ObjectsRequest) plan(ctx context.Context, reader *ObjectReader) (*Plan, 
 				reader.Say("the deletion of %s cannot end: %s", past.Root.ObjectID, obstacle)
 			}
 		}
-		if err := AwaitGone(ctx, api, past.Root, r.Timeout, waits); err != nil {
+		if err := awaitRootGone(ctx, api, past.Root, r.Timeout, waits); err != nil {
 			return nil, err
 		}
 	}
 	past.Cluster = reader.cluster.Settings.Name
-	return NewPlan(ctx, reader, api, past,
-		Options{Skip: skipped, Overwrite: r.Overwrite || reader.undo != "", Form: r.Form, Access: r.Access})
+	return newPlan(ctx, reader, api, past,
+		planOptions{Skip: skipped, Overwrite: r.Overwrite || reader.undo != "", Form: r.Form, Access: r.Access})
 }
 
 // findPast returns what the request names, in the state from which it returns.
@@ -127,13 +127,13 @@ func (r ObjectsRequest) findPast(ctx context.Context, reader *ObjectReader) (pas
 		points = append(points, p)
 	}
 	if reader.undo != "" {
-		return Saved(ctx, reader, points[0])
+		return reader.savedPast(ctx, points[0])
 	}
-	find := func(t Target) (Past, error) {
+	find := func(t target) (Past, error) {
 		if r.At != "" {
-			return At(ctx, reader, t, points[0])
+			return reader.pastAt(ctx, t, points[0])
 		}
-		return Find(ctx, reader, t)
+		return reader.findPast(ctx, t)
 	}
 
 	var noRelease error
@@ -142,7 +142,7 @@ func (r ObjectsRequest) findPast(ctx context.Context, reader *ObjectReader) (pas
 		if err != nil {
 			return past, err
 		}
-		past, noRelease = find(ReleaseTarget(kube.Release{Namespace: scope.Namespace, Name: name}))
+		past, noRelease = find(releaseTarget(kube.Release{Namespace: scope.Namespace, Name: name}))
 		if !errors.Is(noRelease, catalog.ErrNothingToRestore) { // otherwise, a custom kind can have this name
 			return past, noRelease
 		}
@@ -154,5 +154,5 @@ func (r ObjectsRequest) findPast(ctx context.Context, reader *ObjectReader) (pas
 	case q.Name == "" || len(q.Kinds) != 1:
 		return past, message.Usage("expected one KIND/NAME; namespace/NAME with --at brings back all that a namespace lacks")
 	}
-	return find(Target{Query: q, OrChange: r.Overwrite})
+	return find(target{Query: q, OrChange: r.Overwrite})
 }

@@ -97,7 +97,7 @@ func (p *Plan) describeHarm(s *Step) string {
 	return ""
 }
 
-// describeWayBack returns how a person replaces an object that was created anew.
+// describeWayBack returns how the operator replaces an object that was created anew.
 func (s *Step) describeWayBack() string {
 	if slices.Contains(neverOverwritten, s.Dir) {
 		return "to get that back, delete the new one and repeat this"
@@ -168,6 +168,6 @@ func (p *Plan) overwrite(ctx context.Context, s *Step) error {
 		return err
 	}
 	s.live = written
-	_ = p.finish(ctx, s) // Apply repeats it
+	_ = p.finish(ctx, s) // apply repeats it
 	return nil
 }

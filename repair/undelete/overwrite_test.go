@@ -115,7 +115,7 @@ func TestReportNeedsTheNamedState(t *testing.T) {
 			p.Until = p.Revision + 1
 		}
 
-		if err := p.Report(io.Discard); !errors.Is(err, test.want) {
+		if err := p.report(io.Discard); !errors.Is(err, test.want) {
 			t.Errorf("%s: %v, want %v", test.name, err, test.want)
 		}
 	}

@@ -59,7 +59,7 @@ type Plan struct {
 	Past
 	Steps []*Step // in the order of their creation
 
-	options Options
+	options planOptions
 	call    message.Call
 	api     API
 	ids     map[string]ObjectID // of all objects in the past state, by uid
@@ -67,16 +67,16 @@ type Plan struct {
 	unread  []ObjectID // beside the root; their owners are unknown
 }
 
-// Options are the choices of a person.
-type Options struct {
+// planOptions are the choices of the operator.
+type planOptions struct {
 	Skip      []Query        // these objects do not return
 	Overwrite bool           // changed objects are put back
 	Form      Form           // of the differences
 	Access    []message.Flag // that other commands need for the same stores and API server
 }
 
-// NewPlan compares what belongs to an object in the past with what exists now. It changes nothing.
-func NewPlan(ctx context.Context, r *ObjectReader, api API, past Past, o Options) (*Plan, error) {
+// newPlan compares what belongs to an object in the past with what exists now. It changes nothing.
+func newPlan(ctx context.Context, r *ObjectReader, api API, past Past, o planOptions) (*Plan, error) {
 	p := &Plan{Past: past, options: o, call: message.CallOf(ctx), api: api,
 		ids: map[string]ObjectID{}, steps: map[ObjectID]*Step{}}
 	belongs, err := p.findMembers(ctx, r)
@@ -84,7 +84,7 @@ func NewPlan(ctx context.Context, r *ObjectReader, api API, past Past, o Options
 		return nil, err
 	}
 	volumes := map[string]ObjectVersion{}
-	for s, err := range r.ListAll(ctx, past.Point) {
+	for s, err := range r.listAll(ctx, past.Point) {
 		if err != nil {
 			return nil, err
 		}

@@ -13,9 +13,9 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// AwaitGone waits until the deletion of the root has ended, because nothing can be created before. It calls waits with
-// "" when it begins to wait, and then once with each obstacle that the root reports.
-func AwaitGone(ctx context.Context, api API, root ObjectVersion, limit time.Duration, waits func(string)) error {
+// awaitRootGone waits until the deletion of the root has ended, because nothing can be created before. It calls waits
+// with "" when it begins to wait, and then once with each obstacle that the root reports.
+func awaitRootGone(ctx context.Context, api API, root ObjectVersion, limit time.Duration, waits func(string)) error {
 	o, err := root.Decode()
 	if err != nil {
 		return fmt.Errorf("read %s: %w", root.ObjectID, err)
@@ -70,9 +70,9 @@ func findObstacles(live kubeapi.Object) (obstacles []string) {
 // renamed are the kinds that their controllers create under other names, or only when they are due.
 var renamed = []string{pods, jobs, "replicasets", "controllerrevisions", "endpointslices"}
 
-// Await waits until all objects exist and the workloads are ready. After the limit, those that are not have a Problem.
+// await waits until all objects exist and the workloads are ready. After the limit, those that are not have a Problem.
 // If that takes a while, waits is called once.
-func (p *Plan) Await(ctx context.Context, limit time.Duration, waits func(what string)) error {
+func (p *Plan) await(ctx context.Context, limit time.Duration, waits func(what string)) error {
 	all := slices.DeleteFunc(slices.Clone(p.Steps), func(s *Step) bool {
 		isKept := slices.Contains([]string{"deployments", "statefulsets", "daemonsets"}, s.Dir) // by an operator
 		return s.Problem != "" || s.Action == skip || s.Action == remove || s.Action == leave && !isKept

@@ -14,11 +14,11 @@ import (
 	"github.com/requorum/requorum/internal/kubeapi"
 )
 
-// ReleaseTarget returns a release as a target.
-func ReleaseTarget(r kube.Release) Target { return Target{Query: secretsIn(r.Namespace), release: r} }
+// releaseTarget returns a release as a target.
+func releaseTarget(r kube.Release) target { return target{Query: secretsIn(r.Namespace), release: r} }
 
 func secretsIn(namespace string) Query {
-	return only(ObjectID{Dir: secrets, Namespace: namespace})
+	return queryFor(ObjectID{Dir: secrets, Namespace: namespace})
 }
 
 // recordOf returns the release and the version that an object records. The version is 0 if it is no record.
@@ -30,7 +30,7 @@ func recordOf(id ObjectID) (kube.Release, int) {
 }
 
 // versionOf returns the version of the target that an object records, or 0.
-func (t Target) versionOf(id ObjectID) int {
+func (t target) versionOf(id ObjectID) int {
 	if release, version := recordOf(id); release == t.release {
 		return version
 	}
@@ -38,7 +38,7 @@ func (t Target) versionOf(id ObjectID) int {
 }
 
 // getNewestRecord returns the record with the highest version at a point, or the zero value.
-func (t Target) getNewestRecord(ctx context.Context, r *ObjectReader, p history.Point) (
+func (t target) getNewestRecord(ctx context.Context, r *ObjectReader, p history.Point) (
 	newest ObjectVersion, _ error) {
 	for s, err := range r.List(ctx, p, t.Query) {
 		if err != nil {
@@ -52,7 +52,7 @@ func (t Target) getNewestRecord(ctx context.Context, r *ObjectReader, p history.
 }
 
 // findUninstall returns the beginning of the last uninstall or deletion of the records, or the zero value.
-func (t Target) findUninstall(ctx context.Context, r *ObjectReader, part history.Part) (ObjectChange, error) {
+func (t target) findUninstall(ctx context.Context, r *ObjectReader, part history.Part) (ObjectChange, error) {
 	var last, begun ObjectChange // begun is followed only by deletions so far
 	isRecord := func(id ObjectID) bool { return t.versionOf(id) > 0 }
 	for c, err := range r.Changes(ctx, []history.Part{part}, t.Query, isRecord) {
@@ -74,8 +74,8 @@ func (t Target) findUninstall(ctx context.Context, r *ObjectReader, part history
 	return last, nil
 }
 
-// describeUninstalled returns a doubt for each release that was uninstalled shortly before its namespace was deleted.
-func describeUninstalled(ctx context.Context, r *ObjectReader, past Past, parts []history.Part) (doubts []string) {
+// describeUninstalled returns a warning for each release that was uninstalled shortly before its namespace was deleted.
+func (r *ObjectReader) describeUninstalled(ctx context.Context, past Past, parts []history.Part) (warnings []string) {
 	if past.Root.Dir != namespaces {
 		return nil
 	}
@@ -92,9 +92,9 @@ func describeUninstalled(ctx context.Context, r *ObjectReader, past Past, parts 
 		}
 	}
 	for _, release := range slices.Sorted(maps.Keys(gone)) {
-		doubts = append(doubts, "Helm had uninstalled a release before; to get it back too, undelete "+release)
+		warnings = append(warnings, "Helm had uninstalled a release before; to get it back too, undelete "+release)
 	}
-	return doubts
+	return warnings
 }
 
 // planRecords decides about the records of each release together, so that Helm never gets a mixture of two histories.
@@ -143,11 +143,11 @@ func (p *Plan) planHistory(release kube.Release, records []*Step, present int) {
 			!reflect.DeepEqual(s.live["data"], s.past["data"])
 	}
 	isNamed := func(s *Step) bool { return s.ObjectID == p.Root.ObjectID && p.release != release }
-	if slices.ContainsFunc(records, isNamed) { // a person asks for this Secret, and not for its release
+	if slices.ContainsFunc(records, isNamed) { // the operator asks for this Secret, and not for its release
 		return
 	}
 	if present > past {
-		p.Doubts = append(p.Doubts, fmt.Sprintf("Helm has changed %s since, to its revision %d: its history stays as "+
+		p.Warnings = append(p.Warnings, fmt.Sprintf("Helm has changed %s since, to its revision %d: its history stays as "+
 			"it is, and helm rollback returns to an earlier revision", release, present))
 	}
 	for _, s := range records {

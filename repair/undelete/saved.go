@@ -10,7 +10,6 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/kubeapi"
@@ -26,14 +25,14 @@ const (
 	revisionAdded     = 4 // the records that the overwrite adds to the history of a release
 )
 
-// Save stores the present version of all that the plan overwrites. It returns the ID for [Saved], or "" if the plan
-// overwrites nothing.
-func (p *Plan) Save(ctx context.Context, r *ObjectReader, to backup.SafetyCopyPlaces) (string, error) {
+// save stores the present version of all that the plan overwrites. It returns the ID for [ObjectReader.savedPast], or
+// "" if the plan overwrites nothing.
+func (p *Plan) save(ctx context.Context, r *ObjectReader) (string, error) {
 	steps := slices.DeleteFunc(slices.Clone(p.Steps), func(s *Step) bool { return s.Action != overwrite })
 	if len(steps) == 0 {
 		return "", nil
 	}
-	slices.SortFunc(steps, func(a, b *Step) int { return strings.Compare(r.KeyOf(a.ObjectID), r.KeyOf(b.ObjectID)) })
+	slices.SortFunc(steps, func(a, b *Step) int { return strings.Compare(r.keyOf(a.ObjectID), r.keyOf(b.ObjectID)) })
 	file, err := r.Temp()
 	if err != nil {
 		return "", err
@@ -42,18 +41,18 @@ func (p *Plan) Save(ctx context.Context, r *ObjectReader, to backup.SafetyCopyPl
 		for _, id := range landmarks(steps[0].ObjectID) { // the first is the root of the undo
 			isSaved := p.steps[id] != nil && p.steps[id].Action == overwrite
 			live, _ := p.api.Get(ctx, pathOf(id, "v1")) // without it, the undo asks for --other-cluster
-			if live != nil && !isSaved && !yield(putEvent(r.KeyOf(id), live, revisionLandmarks)) {
+			if live != nil && !isSaved && !yield(putEvent(r.keyOf(id), live, revisionLandmarks)) {
 				return
 			}
 		}
 		for _, s := range steps {
-			if !yield(putEvent(r.KeyOf(s.ObjectID), s.live, revisionSaved)) {
+			if !yield(putEvent(r.keyOf(s.ObjectID), s.live, revisionSaved)) {
 				return
 			}
 		}
 		for _, s := range p.Steps {
 			_, version := recordOf(s.ObjectID)
-			if version > 0 && s.Action == create && !yield(putEvent(r.KeyOf(s.ObjectID), s.fresh, revisionAdded)) {
+			if version > 0 && s.Action == create && !yield(putEvent(r.keyOf(s.ObjectID), s.fresh, revisionAdded)) {
 				return
 			}
 		}
@@ -61,6 +60,7 @@ func (p *Plan) Save(ctx context.Context, r *ObjectReader, to backup.SafetyCopyPl
 	if err != nil {
 		return "", err
 	}
+	to := r.places
 	to.Take.Saved.Partial, to.Decrypted = true, len(r.Keys) > 0
 	count := catalog.Count(len(steps), "object")
 	result, err := to.Store(ctx, file, count+" before kube undelete --overwrite")
@@ -85,7 +85,7 @@ func (p *Plan) planRemovals(ctx context.Context, r *ObjectReader) error {
 	if !p.Partial() {
 		return nil
 	}
-	for stored, err := range r.ListAll(ctx, p.Point) {
+	for stored, err := range r.listAll(ctx, p.Point) {
 		if err != nil {
 			return err
 		}
@@ -119,8 +119,8 @@ func (p *Plan) remove(ctx context.Context, s *Step) error {
 	return err
 }
 
-// Saved returns the objects that [Plan.Save] has stored at a point.
-func Saved(ctx context.Context, r *ObjectReader, p history.Point) (Past, error) {
+// savedPast returns the objects that [Plan.save] has stored at a point.
+func (r *ObjectReader) savedPast(ctx context.Context, p history.Point) (Past, error) {
 	if p.Partial() {
 		for s, err := range r.List(ctx, p, Query{}) {
 			if err != nil || s.Revision == revisionSaved {

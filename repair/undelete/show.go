@@ -60,8 +60,8 @@ func (p *Plan) Show(w io.Writer) {
 			message.SafeLinef(w, "  %s: %s.", line[1], strings.Join(kinds, ", "))
 		}
 	}
-	for _, doubt := range p.Doubts {
-		message.SafeLinef(w, "  warning: %s", doubt)
+	for _, warning := range p.Warnings {
+		message.SafeLinef(w, "  warning: %s", warning)
 	}
 }
 
@@ -115,9 +115,9 @@ func (p *Plan) showStep(w io.Writer, word string, s *Step, note string) {
 	message.SafeLinef(w, "  %-7s %s", word, name)
 }
 
-// Report writes what was found since [Plan.Show], and the result. It returns [ErrPartly] if an object has a problem,
+// report writes what was found since [Plan.Show], and the result. It returns [ErrPartly] if an object has a problem,
 // or if the named object is not as it was in the state that was asked for.
-func (p *Plan) Report(w io.Writer) error {
+func (p *Plan) report(w io.Writer) error {
 	problems, remark := 0, ""
 	for _, s := range p.Steps {
 		if s.Note != "" && s.Note != unfinished && (s.Dir == Claims || s.Action == exists || s.Action == leave) {
@@ -130,7 +130,7 @@ func (p *Plan) Report(w io.Writer) error {
 			p.showStep(w, "note", s, s.Note)
 		}
 	}
-	if len(p.Doubts) > 0 {
+	if len(p.Warnings) > 0 {
 		remark = fmt.Sprintf(" as of revision %d, but see the warnings above", p.Revision)
 	}
 	if n := p.countChanged(); n > 0 {

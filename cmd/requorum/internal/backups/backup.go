@@ -96,8 +96,8 @@ func PrintBackup(a *cli.App, result backup.Result, err error) error {
 	return err
 }
 
-// describePlace returns " in store main", or " in stores main and far". It returns "" for the only store of a person
-// who has named it by its URL, and so does not know its name.
+// describePlace returns " in store main", or " in stores main and far". It returns "" for the only store if the user
+// has named it by its URL, and so does not know its name.
 func describePlace(a *cli.App, stores []string) string {
 	switch {
 	case len(stores) > 1:

@@ -79,23 +79,23 @@ type expireTerminal struct {
 	cluster *cluster.Cluster
 }
 
-func (e expireTerminal) ShowNoRetention() {
-	if name := e.cluster.Settings.Name; e.cluster.IsByFlags() {
-		e.env.PrintRoutine("without --keep, every backup of %s is kept", name)
+func (t expireTerminal) ShowNoRetention() {
+	if name := t.cluster.Settings.Name; t.cluster.IsByFlags() {
+		t.env.PrintRoutine("without --keep, every backup of %s is kept", name)
 	} else {
-		e.env.PrintRoutine("cluster %s has no retention: every backup is kept", name)
+		t.env.PrintRoutine("cluster %s has no retention: every backup is kept", name)
 	}
 }
 
-func (e expireTerminal) ConfirmDeletion(ctx context.Context, backups int) error {
-	name := e.cluster.Settings.Name
+func (t expireTerminal) ConfirmDeletion(ctx context.Context, backups int) error {
+	name := t.cluster.Settings.Name
 	what := fmt.Sprintf("expire --now deletes %s of %s without delay", catalog.Count(backups, "backup"), name)
-	if !cli.IsTerminal(e.env.In) {
+	if !cli.IsTerminal(t.env.In) {
 		return message.NeedsYes("%s and must be confirmed: there is no terminal to ask on, so give --yes; --plan "+
 			"shows them", what)
 	}
-	e.env.PrintNote("%s. This cannot be undone.", what)
-	confirmed, err := e.env.Bridge(e.cluster).AskName(ctx)
+	t.env.PrintNote("%s. This cannot be undone.", what)
+	confirmed, err := t.env.AskName(ctx, name)
 	if err == nil && !confirmed {
 		err = restore.ErrDeclined
 	}

@@ -84,7 +84,7 @@ func runLines(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, na
 type changedLine struct {
 	Cluster string `json:"cluster"`
 	Line    string `json:"line"`
-	Result  string `json:"result"` // for a person
+	Result  string `json:"result"` // for the operator
 }
 
 // defineChange completes a command with the arguments CLUSTER and LINE.

@@ -12,8 +12,6 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// This file has the lines below the table of list.
-
 // explainNotes prints the meaning of the words in the column NOTES, and the safety copies.
 func explainNotes(a *cli.App, rows []listRow, layout listLayout) {
 	explainExpiring(a, rows)

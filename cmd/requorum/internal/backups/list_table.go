@@ -32,10 +32,10 @@ func listTable(rows []listRow, layout listLayout, now time.Time) (header []strin
 		rows = slices.DeleteFunc(slices.Clone(all), func(r listRow) bool { return notes(r) == safetyCopy })
 	}
 
-	any := func(is func(listRow) bool) bool { return slices.ContainsFunc(rows, is) }
-	hasNotes := any(func(r listRow) bool { return notes(r) != "" })
-	hasDrills := any(func(r listRow) bool { return r.Drill != nil })
-	hasVerdicts := any(func(r listRow) bool { return r.VerifiedAt != nil || r.Failed })
+	hasRow := func(is func(listRow) bool) bool { return slices.ContainsFunc(rows, is) }
+	hasNotes := hasRow(func(r listRow) bool { return notes(r) != "" })
+	hasDrills := hasRow(func(r listRow) bool { return r.Drill != nil })
+	hasVerdicts := hasRow(func(r listRow) bool { return r.VerifiedAt != nil || r.Failed })
 	lacksRoom := layout.isBrief && hasNotes && hasDrills
 	timeFormat := time.RFC3339
 	if lacksRoom && rows[0].Time.Year() == now.Year() { // the first row is the oldest
@@ -57,12 +57,14 @@ func listTable(rows []listRow, layout listLayout, now time.Time) (header []strin
 			return strconv.FormatInt(r.Revision, 10)
 		}},
 		{"STORED", !lacksRoom, func(r listRow) string { return catalog.Size(r.StoredBytes) }},
-		{"VERIFIED", hasVerdicts || !layout.isBrief, func(r listRow) string { return verdict(now, r.VerifiedAt, r.Failed) }},
+		{"VERIFIED", hasVerdicts || !layout.isBrief, func(r listRow) string {
+			return ageOrFailed(now, r.VerifiedAt, r.Failed)
+		}},
 		{"DRILLED", hasDrills, func(r listRow) string {
 			if r.Drill == nil {
 				return "-"
 			}
-			return verdict(now, &r.Drill.Time, !r.Drill.OK)
+			return ageOrFailed(now, &r.Drill.Time, !r.Drill.OK)
 		}},
 		{"NOTES", hasNotes, notes},
 	}
@@ -79,7 +81,7 @@ func listTable(rows []listRow, layout listLayout, now time.Time) (header []strin
 	return header, table
 }
 
-func verdict(now time.Time, at *time.Time, failed bool) string {
+func ageOrFailed(now time.Time, at *time.Time, failed bool) string {
 	switch {
 	case failed:
 		return "FAILED"

@@ -90,7 +90,7 @@ func showVerification(a *cli.App, v backup.Verification, err error) {
 	switch {
 	case errors.Is(err, backup.ErrVerify):
 		verdict = "NOT OK"
-	case !v.OK: // a store that does not answer, a key that does not fit
+	case !v.OK: // a store that does not respond, a key that does not fit
 		verdict = "UNKNOWN"
 	}
 	fmt.Fprintf(a.Out, "%s: %s (%s)\n", v.ID, verdict, v.Scope)

@@ -107,8 +107,8 @@ func noteSide(a *cli.App, side string, point history.Point) map[string]any {
 	return wiring.PointJSON(point)
 }
 
-// nameOf returns what happened to a key between two states.
-func nameOf(d history.KeyDifference) string {
+// describeChange returns what happened to a key between two states.
+func describeChange(d history.KeyDifference) string {
 	switch {
 	case d.Before == nil:
 		return "added"
@@ -147,8 +147,8 @@ func showDifferences(a *cli.App, head map[string]any, differences iter.Seq2[hist
 		if err != nil {
 			return err
 		}
-		counts[nameOf(d)]++
-		if _, err := fmt.Fprintf(w, "%-8s %s\n%s", nameOf(d), message.SafeLine(d.Key()), lines); err != nil {
+		counts[describeChange(d)]++
+		if _, err := fmt.Fprintf(w, "%-8s %s\n%s", describeChange(d), message.SafeLine(d.Key()), lines); err != nil {
 			return err
 		}
 	}
@@ -160,7 +160,7 @@ func showDifferences(a *cli.App, head map[string]any, differences iter.Seq2[hist
 }
 
 func differenceJSON(d history.KeyDifference, values bool) (map[string]any, error) {
-	out := map[string]any{"change": nameOf(d)}
+	out := map[string]any{"change": describeChange(d)}
 	for side, k := range map[string]*history.Key{"before": d.Before, "after": d.After} {
 		if k == nil {
 			continue

@@ -84,7 +84,7 @@ func (k *kubeCall) undelete(ctx context.Context, r undelete.ObjectsRequest) erro
 		return err
 	}
 	result := map[string]any{"dry_run": r.DryRun, "state": wiring.PointJSON(plan.Point), "objects": plan.Steps,
-		"warnings": plan.Doubts, "ok": err == nil}
+		"warnings": plan.Warnings, "ok": err == nil}
 	if t.saved != "" {
 		result["saved"], result["undo"] = t.saved, k.undoCommand(t.saved)
 	}
@@ -104,7 +104,7 @@ func (t *undeleteTerminal) ShowPlan(plan *undelete.Plan) {
 }
 
 func (t *undeleteTerminal) Confirm(ctx context.Context) (bool, error) {
-	return t.call.Bridge(t.call.cluster).AskName(ctx)
+	return t.call.AskName(ctx, t.call.cluster.Settings.Name)
 }
 
 func (t *undeleteTerminal) ShowSaved(id string) {

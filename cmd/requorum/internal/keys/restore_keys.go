@@ -172,7 +172,7 @@ func RestoreKeys(ctx context.Context, env *wiring.Env, c *cluster.Cluster, r und
 	if isInterrupted := err != nil && result.Saved != ""; isInterrupted {
 		t.PrintNote("to continue, repeat the command%s", describeRepetition(result))
 	}
-	if result.HasDoubts && r.At != "" {
+	if result.HasUncertainKeys && r.At != "" {
 		t.PrintNote("the state that was asked for is not known for some keys: %s shows its revision; "+
 			"for the earlier state, give --at %s", t.spellLog(), result.Point.Ref())
 	}
@@ -198,7 +198,7 @@ func (t keysTerminal) Confirm(ctx context.Context, p *undelete.KeysProposal) (bo
 	t.PrintNote("This changes %s in the running cluster %q%s.", catalog.Count(len(p.Writes()), "key"), name, where)
 
 	shown, show := t.offerValues(p)
-	return wiring.AskNameOrShow(ctx, t.Bridge(t.cluster), shown, show)
+	return t.AskNameOrShow(ctx, name, shown, show)
 }
 
 // describeRepetition returns the words for what a repeated command needs to write the same values.

@@ -19,7 +19,7 @@ import (
 // manifestsAtOnce limits the requests of [RetentionOwner.FindConfigured].
 const manifestsAtOnce = 8
 
-// An RetentionOwner finds out whether a configuration decides about the backups of one cluster. The zero value is
+// A RetentionOwner finds out whether a configuration decides about the backups of one cluster. The zero value is
 // ready, and calls can run at once.
 type RetentionOwner struct {
 	unconfigured sync.Map // the IDs of backups that need not be read again
@@ -27,7 +27,7 @@ type RetentionOwner struct {
 
 // FindConfigured returns the manifest of a backup that is signed or was taken with a configuration file, or nil. It
 // reads all manifests, because later backups by flags must not hide such a backup. It passes over damaged and archived
-// ones if another one can be read. An error means that the answer is unknown.
+// ones if another one can be read. An error means that this is unknown.
 func (o *RetentionOwner) FindConfigured(ctx context.Context, h *history.History) (*catalog.Manifest, error) {
 	var found atomic.Pointer[catalog.Manifest]
 	var group errgroup.Group

@@ -12,10 +12,8 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// This file proves the backups that stay, before an expiry gives others up.
-
-// A reading is a check of one copy: of its manifest or, if whole is true, of all its stored bytes.
-type reading struct {
+// A copyCheck is a check of one copy: of its manifest or, if whole is true, of all its stored bytes.
+type copyCheck struct {
 	store, prefix string
 	whole         bool
 }
@@ -42,11 +40,11 @@ func (r *expireRun) findUnreadable(ctx context.Context) (found bool) {
 			continue
 		}
 		newest, _ := catalog.NewestOfLine(staying[v.Store], s.Line)
-		next := reading{v.Store, s.Prefix, newest.Prefix == s.Prefix}
-		if r.read[next] {
+		next := copyCheck{v.Store, s.Prefix, newest.Prefix == s.Prefix}
+		if r.checked[next] {
 			continue
 		}
-		r.read[next] = true
+		r.checked[next] = true
 		group.Go(func() error {
 			m, err := r.Manifest(ctx, s)
 			isCut := err == nil && s.IsCut(m)
