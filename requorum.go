@@ -143,16 +143,16 @@ func RestoreDataDir(ctx context.Context, repo *repository.Repository, o RestoreO
 	}
 
 	var notes []string
-	options := restore.Options{
+	options := datadir.Options{
 		Cluster: repo.Cluster(), Repository: repo, At: o.At, SpoolDir: o.SpoolDir, Predict: dbfile.PredictHash,
-		AgentOptions: agents.Options{KeepLeased: o.KeepLeased, DropLeased: o.DropLeased},
-		Finder:       &patroni.PodFinder{Prefixes: kube.KnownPrefixes()},
+		KeepLeased: o.KeepLeased, DropLeased: o.DropLeased,
+		Finder: &patroni.PodFinder{Prefixes: kube.KnownPrefixes()},
 		CheckPlan: func(ctx context.Context, plan restore.Plan) (err error) {
 			notes, err = refuseLaterWrites(ctx, repo, plan)
 			return err
 		},
 	}
-	result, err := datadir.Begin(ctx, datadir.Options{Options: options}, datadir.Request{
+	result, err := datadir.Begin(ctx, options, datadir.Request{
 		Layout: datadir.Layout{Name: o.Name, PeerURLs: o.InitialAdvertisePeerURLs},
 		As:     o.As, DataDir: o.DataDir, WALDir: o.WALDir,
 	})

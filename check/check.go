@@ -41,6 +41,7 @@ type Target struct {
 
 	Repository func(context.Context) (*repository.Repository, error)
 	Restorer   func(context.Context) (*restore.Restorer, error) // nil without configured members
+	Gone       []string                                         // members whose machines stay off
 	Agents     func() ([]agents.Configured, error)              // nil without configured agents
 	// Electors returns the agents whose programs need a leader, also those that are not configured, and those that only
 	// the facts of the newest backup show. It can be nil.

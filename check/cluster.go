@@ -113,7 +113,7 @@ func TargetOf(c *cluster.Cluster) Target {
 		target.AwaitedFiles = append(target.AwaitedFiles, f.Path)
 	}
 	if c.Restorable() {
-		target.Restorer = func(ctx context.Context) (*restore.Restorer, error) { return c.Diagnoser(ctx, nil) }
+		target.Restorer = c.Diagnoser
 	}
 	if len(c.Settings.Agents) > 0 {
 		target.Agents = c.AllAgents

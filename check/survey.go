@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/repository"
 )
 
@@ -150,7 +151,7 @@ func (t Target) surveyAsRestore(ctx context.Context, c *Result, endpoints []stri
 		reading.Go(func() { details() })
 	}
 
-	found, stored, err := r.Survey(ctx, endpoints, func(o diagnosis.Survey) diagnosis.Survey {
+	complete := func(o diagnosis.Survey) diagnosis.Survey {
 		if !isFirst && o.Healthy <= c.Survey.Healthy {
 			return c.Survey
 		}
@@ -159,7 +160,8 @@ func (t Target) surveyAsRestore(ctx context.Context, c *Result, endpoints []stri
 		}
 		ctx := etcd.WithoutElectionWait(ctx)
 		return t.compareMembers(ctx, client, o.Complete(ctx, client, details()))
-	})
+	}
+	found, stored, err := r.Survey(ctx, restore.SurveyRequest{Endpoints: endpoints, Gone: t.Gone, Complete: complete})
 	if err != nil {
 		return err
 	}

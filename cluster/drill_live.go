@@ -59,7 +59,7 @@ func (c *Cluster) LiveDrill(ctx context.Context, r DrillRequest, op LiveDrillOpe
 		return drills.Report{}, err
 	}
 	if given == "" {
-		o.Restorer.Confirm = op.Confirm
+		o.Confirm = op.Confirm
 	}
 	return drills.RunLive(ctx, o)
 }

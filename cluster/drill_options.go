@@ -10,7 +10,6 @@ import (
 
 	apiversion "go.etcd.io/etcd/api/v3/version"
 
-	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/config"
@@ -90,7 +89,7 @@ func (c *Cluster) drillOptions(ctx context.Context, r DrillRequest, stored func(
 			Owner: RunOwner(), Predict: dbfile.PredictHash, Replay: embedded.Replay,
 			Command:      cmp.Or(c.Command(), "requorum"),
 			Version:      c.Session.Version,
-			AgentOptions: agents.Options{KeepPrefixes: Prefixes(c.Settings.KeepLeased)},
+			KeepPrefixes: Prefixes(c.Settings.KeepLeased),
 		},
 	}
 	if err := drills.ConfigureSandbox(ctx, &o, servers); err != nil {
@@ -183,7 +182,7 @@ func (c *Cluster) liveOptions(ctx context.Context, request DrillRequest) (drills
 	if err != nil {
 		return drills.LiveOptions{}, err
 	}
-	r, err := c.Restorer(ctx, RestoreRequest{ReplaceHealthy: c.Settings.Name, Progress: request.Progress})
+	r, err := c.Restorer(ctx, RestoreRequest{Progress: request.Progress})
 	if err != nil {
 		return drills.LiveOptions{}, err
 	}

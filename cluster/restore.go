@@ -39,19 +39,19 @@ func (c *Cluster) Restore(ctx context.Context, r RestoreRequest, op RestoreOpera
 
 	ctx, end := WaitOnce(ctx)
 	defer end()
-	target, restorer, err := c.prepareRestore(ctx, r, op)
+	run, err := c.prepareRestore(ctx, r, op)
 	if err != nil {
 		return result, err
 	}
 	if r.Plan {
-		result.Plan, err = restorer.Plan(ctx)
+		result.Plan, err = run.restorer.Plan(ctx, run.request)
 		return result, err
 	}
 
-	result.Report, err = restorer.Run(target.WaitWhileBusy(ctx))
+	result.Report, err = run.restorer.Run(run.target.WaitWhileBusy(ctx), run.request)
 	if result.Report.OK && r.Members != "" {
 		c.Note("%s is not configured yet: add it to the configuration, with the members of %s and stores: [%s], "+
-			"so that it is backed up from now on", r.As, r.Members, strings.Join(target.Settings.Stores, ", "))
+			"so that it is backed up from now on", r.As, r.Members, strings.Join(run.target.Settings.Stores, ", "))
 	}
 	return result, err
 }
@@ -60,21 +60,24 @@ func (c *Cluster) Restore(ctx context.Context, r RestoreRequest, op RestoreOpera
 func (c *Cluster) Rollback(ctx context.Context, r RollbackRequest, op RestoreOperator) (result RunResult, err error) {
 	ctx, end := WaitOnce(ctx)
 	defer end()
-	_, restorer, err := c.prepareRestore(ctx, r.RestoreRequest, op)
+	run, err := c.prepareRestore(ctx, r.RestoreRequest, op)
 	if err != nil {
 		return result, err
 	}
+
+	q := restore.RollbackRequest{Run: r.Run, DiscardWrites: r.DiscardWrites, WithoutHold: r.WithoutHold,
+		Rebuild: run.request.Rebuild, Review: run.request.Review}
 	if !r.Plan {
-		result.Report, err = restorer.Rollback(ctx, r.Run)
+		result.Report, err = run.restorer.Rollback(ctx, q)
 		return result, err
 	}
 
-	restorer.DryRun = true
-	restorer.Confirm = func(_ context.Context, plan restore.Plan) (bool, error) {
+	q.DryRun = true
+	q.Confirm = func(_ context.Context, plan restore.Plan) (bool, error) {
 		result.Plan = plan
 		return false, nil
 	}
-	if _, err := restorer.Rollback(ctx, r.Run); !errors.Is(err, restore.ErrDeclined) {
+	if _, err := run.restorer.Rollback(ctx, q); !errors.Is(err, restore.ErrDeclined) {
 		return result, err
 	}
 	return result, nil
@@ -96,51 +99,38 @@ func (c *Cluster) ReplaceMember(ctx context.Context, r ReplaceRequest, op Restor
 	c.AskAhead(ctx)
 	common := r.RestoreRequest
 	common.ReplaceHealthy = "" // of a restore it is the cluster's name
-	restorer, err := c.restorerFor(ctx, common, op)
+	run, err := c.prepareRun(ctx, common, op)
 	if err != nil {
 		return result, err
 	}
 
-	restorer.ReplaceHealthy = r.ReplaceHealthy
+	q := restore.ReplaceRequest{Member: r.Member, ReplaceHealthy: r.ReplaceHealthy, Fenced: r.Fenced,
+		OtherCluster: r.OtherCluster, Resume: r.Resume, TakeOver: r.TakeOver, Review: run.request.Review}
 	if r.Plan {
-		result.Plan, err = restorer.PlanReplace(ctx, r.Member)
+		result.Plan, err = run.restorer.PlanReplace(ctx, q)
 	} else {
-		result.Report, err = restorer.ReplaceMember(ctx, r.Member)
+		result.Report, err = run.restorer.ReplaceMember(ctx, q)
 	}
 	return result, err
 }
 
-// prepareRestore returns the restorer of a restore or a rollback, and the cluster that it builds: c, or that of As.
-func (c *Cluster) prepareRestore(ctx context.Context, r RestoreRequest, op RestoreOperator) (*Cluster,
-	*restore.Restorer, error) {
+// prepareRestore prepares a restore or a rollback. Its target is c, or the cluster of As.
+func (c *Cluster) prepareRestore(ctx context.Context, r RestoreRequest, op RestoreOperator) (*preparedRun, error) {
 	if c.IsByFlags() {
-		return nil, nil, c.RefuseWithoutHosts()
+		return nil, c.RefuseWithoutHosts()
 	}
 	target, err := c.elsewhere(ctx, &r)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if err := target.Spool().Ready(0); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 
 	target.SayAsking()
 	target.AskAhead(ctx)
 	if err := target.applyGone(ctx, &r); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	restorer, err := target.restorerFor(ctx, r, op)
-	return target, restorer, err
-}
-
-// restorerFor returns the restorer of a request, which shows its run to the operator, and asks what is not answered.
-func (c *Cluster) restorerFor(ctx context.Context, r RestoreRequest, op RestoreOperator) (*restore.Restorer, error) {
-	r.Progress = op.Watch(c)
-	if !r.Yes {
-		r.Confirm = op.Confirm
-	}
-	if !r.Yes && !r.Plan {
-		r.Askable = op.CheckAskable
-	}
-	return c.Restorer(ctx, r)
+	return target.prepareRun(ctx, r, op)
 }

@@ -133,6 +133,9 @@ func (c *Cluster) hostlessOptions(ctx context.Context, f RestoreRequest, op Data
 	own, cl := *c.Choosing(memberURLs(c.Settings)), *c.Settings
 	own.Settings = &cl
 	cl.Members, cl.ControlPlane, cl.StatefulSet = nil, nil, nil
+	if o.Request, err = own.restoreRequest(f); err != nil {
+		return o, err
+	}
 	if o.Options, err = own.RestoreOptions(ctx, f); err != nil {
 		return o, err
 	}

@@ -17,7 +17,7 @@ import (
 // This file keeps a restore from losing later writes: those under the other one of the names default and etcd, and
 // those in a queue that this user cannot read.
 
-// refuseLaterWrites is [restore.Options.CheckPlan]. A user who has typed the revision has chosen it.
+// refuseLaterWrites is [restore.Review.CheckPlan]. A user who has typed the revision has chosen it.
 func (c *Cluster) refuseLaterWrites(ctx context.Context, plan restore.Plan) error {
 	place, err := c.OpenPlace(ctx)
 	if err != nil {

@@ -21,9 +21,65 @@ import (
 	"github.com/requorum/requorum/restore/local"
 )
 
-// Restorer returns the restore that the configuration and the flags describe.
+// A preparedRun has all that package restore needs for a run that changes the members of the target.
+type preparedRun struct {
+	target   *Cluster
+	restorer *restore.Restorer
+	request  restore.Request // a rollback and a replacement take parts of it
+}
+
+// prepareRun prepares a run that is shown to the operator, and asks what the request does not answer.
+func (c *Cluster) prepareRun(ctx context.Context, r RestoreRequest, op RestoreOperator) (*preparedRun, error) {
+	r.Progress = op.Watch(c)
+	if err := c.ValidateRestore(r); err != nil {
+		return nil, err
+	}
+	q, err := c.restoreRequest(r)
+	if err != nil {
+		return nil, err
+	}
+	if !r.Yes {
+		q.Confirm = op.Confirm
+	}
+	if !r.Yes && !r.Plan {
+		q.Askable = op.CheckAskable
+	}
+
+	restorer, err := c.Restorer(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return &preparedRun{target: c, restorer: restorer, request: q}, nil
+}
+
+// restoreRequest returns the flags as package restore takes them. It reads the files of --patroni-config.
+func (c *Cluster) restoreRequest(f RestoreRequest) (restore.Request, error) {
+	patroniConfig, err := f.readEmpty(&f)
+	if err != nil {
+		return restore.Request{}, err
+	}
+
+	q := restore.Request{
+		At: f.At, From: f.From, ReplaceHealthy: f.ReplaceHealthy, OtherCluster: f.OtherCluster,
+		DiscardBackups: f.DiscardBackups, Resume: f.Resume,
+		Rebuild: restore.Rebuild{
+			Answers: restore.Answers{
+				Fenced: f.Fenced, KeepLeased: f.KeepLeased, DropLeased: f.DropLeased, PatroniSync: f.PatroniSync,
+				OpenPaused: f.OpenPaused, AcceptUnverified: f.AcceptUnverified, SetPassword: f.SetPassword,
+			},
+			Without: f.Without, Gone: f.Gone, PatroniConfig: patroniConfig, ControlPlane: f.ControlPlane,
+			TakeOver: f.TakeOver,
+		},
+	}
+	if f.ChecksLaterWrites {
+		q.CheckPlan = c.refuseLaterWrites
+	}
+	return q, nil
+}
+
+// Restorer returns the Restorer of the cluster. See [Cluster.RestoreOptions] for what it reads of f.
 func (c *Cluster) Restorer(ctx context.Context, f RestoreRequest) (*restore.Restorer, error) {
-	if err := c.ValidateRestore(f); err != nil {
+	if err := c.refuseWithoutMembers(); err != nil {
 		return nil, err
 	}
 	o, err := c.RestoreOptions(ctx, f)
@@ -38,17 +94,14 @@ func (c *Cluster) Restorer(ctx context.Context, f RestoreRequest) (*restore.Rest
 	return r, err
 }
 
-// Diagnoser returns a restore that only reads the disks. gone are the members whose machines stay off.
-func (c *Cluster) Diagnoser(ctx context.Context, gone []string) (*restore.Restorer, error) {
-	return c.Restorer(ctx, RestoreRequest{Without: gone, Fenced: gone, onlyDiagnoses: true})
+// Diagnoser returns a Restorer for [restore.Restorer.Survey]. It leaves out agents whose files cannot be used.
+func (c *Cluster) Diagnoser(ctx context.Context) (*restore.Restorer, error) {
+	return c.Restorer(ctx, RestoreRequest{onlyDiagnoses: true})
 }
 
-// RestoreOptions returns the options of a restore, also for a cluster without members.
+// RestoreOptions returns what the operations of package restore share, also for a cluster without members. Of f it
+// reads the original of a copy, the progress, and the flags that override settings.
 func (c *Cluster) RestoreOptions(ctx context.Context, f RestoreRequest) (o restore.Options, _ error) {
-	agentOptions, err := c.RestoredAgents(&f)
-	if err != nil {
-		return o, err
-	}
 	repo, err := c.Repository(ctx)
 	if err != nil {
 		return o, err
@@ -71,14 +124,9 @@ func (c *Cluster) RestoreOptions(ctx context.Context, f RestoreRequest) (o resto
 	}
 	o = restore.Options{
 		Cluster: c.Settings.Name, Members: members, Repository: repo, Owner: RunOwner(), Elsewhere: f.elsewhere,
+		APIServers: apiServers, TargetVersion: cmp.Or(f.TargetVersion, string(c.Settings.TargetVersion)),
 
-		At: f.At, From: f.From, Without: f.Without, Fenced: f.Fenced, ControlPlane: f.ControlPlane, APIServers: apiServers,
-		ReplaceHealthy: f.ReplaceHealthy, OtherCluster: f.OtherCluster, DiscardWrites: f.DiscardWrites,
-		WithoutHold: f.WithoutHold, SetPassword: f.SetPassword,
-		DiscardBackups: f.DiscardBackups, Resume: f.Resume, TakeOver: f.TakeOver,
-		TargetVersion: cmp.Or(f.TargetVersion, string(c.Settings.TargetVersion)),
-
-		Agents: configured, AgentOptions: agentOptions,
+		Agents: configured, KeepPrefixes: Prefixes(c.Settings.KeepLeased), PatroniNodes: c.PatroniNodes(),
 		AgentDeadline: cmp.Or(f.AgentDeadline, longest(deadlines)),
 		Commands:      applicationCommands(c.Settings, f.AgentDeadline),
 
@@ -97,10 +145,6 @@ func (c *Cluster) RestoreOptions(ctx context.Context, f RestoreRequest) (o resto
 	if f.elsewhere == nil { // the pods in the data of a copy belong to the original
 		o.Finder = c.PodFinder()
 	}
-	if f.ChecksLaterWrites {
-		o.CheckPlan = func(ctx context.Context, plan restore.Plan) error { return c.refuseLaterWrites(ctx, plan) }
-	}
-	o.Askable, o.Confirm = f.Askable, f.Confirm
 	if f.Progress != nil {
 		o.Progress = f.Progress
 	}

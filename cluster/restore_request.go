@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"cmp"
-	"context"
 	"regexp"
 	"slices"
 	"strings"
@@ -39,9 +38,6 @@ type RestoreRequest struct {
 	scopeFlags
 	emptyFlags
 
-	// Askable returns an error if a plan must be confirmed, and no one can be asked. Confirm asks. Both can be nil.
-	Askable  func(restore.Plan) error
-	Confirm  func(context.Context, restore.Plan) (bool, error)
 	Progress restore.Progress // if it is not the reporter
 
 	As, Members string // the new cluster's name and the file with its members

@@ -96,7 +96,7 @@ type Options struct {
 	Agents     []Rehearsed
 	Dir        string // directory for sandboxes, which contain unencrypted databases
 
-	// Restore contains the options of a real restore of this cluster. The drill sets its source, members, agents, spool
+	// Restore contains the options of a real restore of this cluster. The drill sets its members, agents, spool
 	// and progress.
 	Restore restore.Options
 	// Host returns the host of the members. find returns the server of a member.
@@ -404,11 +404,12 @@ func (d *drill) restoreBackup(ctx context.Context) error {
 // runRestore restores the backup in the sandbox.
 func (d *drill) runRestore(ctx context.Context) (restore.Report, error) {
 	o := d.Restore
-	o.Cluster, o.At, o.From = d.Cluster, d.at, "store"
+	o.Cluster = d.Cluster
+	q := restore.Request{At: d.at, From: "store"}
 	o.Members = d.box.restoreMembers(d.Host, d.Serve)
 	for _, m := range d.manifest.Members { // the old members cannot reach the sandbox
 		if !m.Learner { // it has no vote, so a restore does not know it
-			o.Fenced = append(o.Fenced, m.Name)
+			q.Fenced = append(q.Fenced, m.Name)
 		}
 	}
 	o.SpoolDir = d.box.dir
@@ -423,7 +424,7 @@ func (d *drill) runRestore(ctx context.Context) (restore.Report, error) {
 		d.probes = append(d.probes, p)
 		o.Agents = append(o.Agents, agents.Configured{Name: a.Name, Kind: a.Kind, Agent: p})
 	}
-	o.Confirm = func(_ context.Context, plan restore.Plan) (bool, error) {
+	q.Confirm = func(_ context.Context, plan restore.Plan) (bool, error) {
 		d.plan = plan
 		if s := plan.Source; s.ID != d.snap.ID || s.Revision != d.report.Source.Revision {
 			return false, fmt.Errorf("the restore chose revision %d of backup %s: the backups have changed since the "+
@@ -435,7 +436,7 @@ func (d *drill) runRestore(ctx context.Context) (restore.Report, error) {
 	if err != nil {
 		return restore.Report{}, err
 	}
-	return r.Run(ctx)
+	return r.Run(ctx, q)
 }
 
 // isPast reports whether the drill restores another revision than that of the backup: a past or a captured one.

@@ -15,8 +15,10 @@ import (
 // LiveOptions configure a drill on the real members. The caller must make sure that the cluster is intended for drills.
 type LiveOptions struct {
 	Common
-	// Restorer restores the running cluster. RunLive sets its source.
+	// Restorer restores the running cluster.
 	Restorer *restore.Restorer
+	// Confirm is as in [restore.Review]. It can be nil.
+	Confirm func(context.Context, restore.Plan) (bool, error)
 	// Probes are run again and again during the restore. The report has what they saw.
 	Probes []agents.Probe
 	// Backup takes the backup to restore. It returns the manifest and the stores of the backup.
@@ -80,13 +82,13 @@ func (l *live) snapshot() catalog.Snapshot {
 
 func (l *live) restoreMembers(ctx context.Context) error {
 	r := l.Restorer
-	r.At = l.report.Source.ID
+	q := restore.Request{At: l.report.Source.ID, ReplaceHealthy: r.Cluster, Confirm: l.Confirm}
 	for _, m := range r.Members {
 		l.report.Members = append(l.report.Members, Member{Name: m.Name, ClientURL: m.ClientURL, Hash: "unknown"})
 	}
 	started := l.Now()
 	endProbes := startProbes(ctx, l.Probes)
-	report, err := r.RunLive(ctx)
+	report, err := r.RunLive(ctx, q)
 	l.report.Outage = newOutage(report.Times, endProbes())
 	failure := err
 	if errors.Is(err, restore.ErrPartly) { // the cluster is restored

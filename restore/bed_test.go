@@ -48,11 +48,11 @@ type setup struct {
 	Members            []hostapi.Member
 	Store, Spool       string
 	Username, Password string
-	Leased             string          // prefix of a leased agent that expects one key
-	KeepLeased         []string        // an answer
-	KillAt             string          // see hooks
-	Verb               string          // restore or rollback
-	Options            restore.Options `json:"-"`
+	Leased             string   // prefix of a leased agent that expects one key
+	KeepLeased         []string // an answer
+	KillAt             string   // see hooks
+	Verb               string   // restore or rollback
+	Options            options  `json:"-"`
 }
 
 // hooks end this process, with SIGKILL, at a named point: "before:ACTION:N" or "after:ACTION:N", of the N-th such
@@ -120,7 +120,7 @@ func (s setup) repository() (*repository.Repository, error) {
 }
 
 // options completes the setup's options.
-func (s setup) options(meet func(string), say func(string)) (restore.Options, error) {
+func (s setup) options(meet func(string), say func(string)) (options, error) {
 	o := s.Options
 	repo, err := s.repository()
 	if err != nil {
@@ -144,7 +144,7 @@ func (s setup) options(meet func(string), say func(string)) (restore.Options, er
 	}
 	o.Predict = dbfile.PredictHash
 	o.Replay = embedded.Replay
-	o.AgentOptions.KeepLeased = s.KeepLeased
+	o.KeepLeased = s.KeepLeased
 	if s.Leased != "" {
 		a, err := leased.New(leased.Options{Prefix: s.Leased, Count: 1})
 		if err != nil {
@@ -184,7 +184,7 @@ func runCommand() {
 			fmt.Println(err)
 			return 1
 		}
-		r, err := restore.New(o)
+		r, err := newRestorer(o)
 		if err != nil {
 			fmt.Println(err)
 			return 1
@@ -266,7 +266,7 @@ func (b *bed) backup() backup.Result {
 }
 
 // restorer makes one in this process. meet is called at every point of hooks.
-func (b *bed) restorer(meet func(point string), change ...func(*restore.Options)) *restore.Restorer {
+func (b *bed) restorer(meet func(point string), change ...func(*options)) *restorer {
 	b.t.Helper()
 	s := b.setup
 	for _, c := range change {
@@ -279,7 +279,7 @@ func (b *bed) restorer(meet func(point string), change ...func(*restore.Options)
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	r, err := restore.New(o)
+	r, err := newRestorer(o)
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -287,7 +287,7 @@ func (b *bed) restorer(meet func(point string), change ...func(*restore.Options)
 }
 
 // run restores, and fails the test unless that succeeds.
-func (b *bed) run(change ...func(*restore.Options)) restore.Report {
+func (b *bed) run(change ...func(*options)) restore.Report {
 	b.t.Helper()
 	report, err := b.restorer(nil, change...).Run(b.t.Context())
 	if err != nil {
@@ -376,4 +376,4 @@ func (b *bed) places(run string) map[string]hostapi.State {
 	return states
 }
 
-func overHealthy(o *restore.Options) { o.ReplaceHealthy = "dcs" }
+func overHealthy(o *options) { o.ReplaceHealthy = "dcs" }

@@ -16,10 +16,11 @@ import (
 	"github.com/requorum/requorum/restore/hostapi"
 )
 
-// A call is what a person has asked of a [Restorer]. It never changes the options. What is decided for the run, by them
-// or by the plan of an unfinished run, is in the other fields.
+// A call is what a person has asked of a [Restorer]. It never changes the options. What is decided for the run, by the
+// request or by the plan of an unfinished run, is in the other fields.
 type call struct {
 	*Options
+	intent
 	Progress *stageClock // forwards to the one in Options
 
 	// rehearsal is set if the plan is only shown, and names its files in the spool. Such a plan is complete even if the
@@ -33,6 +34,8 @@ type call struct {
 
 	asked time.Time // when the call began; a relative moment counts from here
 
+	isCopy bool // the run has begun with Elsewhere
+
 	isLive bool // a new plan is that of a live drill
 
 	isHostless bool // no host is reached: a person takes the database to the members, and starts them
@@ -40,9 +43,10 @@ type call struct {
 	lacksQuorum bool // of the cluster that retired members are to be added to
 }
 
-func newCall(o *Options) *call {
+func newCall(o *Options, in intent) *call {
 	clock := &stageClock{Progress: o.Progress, now: o.Now}
-	return &call{Options: o, Progress: clock, without: o.Without, later: o.AgentOptions.Later, answers: answersOf(o)}
+	return &call{Options: o, intent: in, Progress: clock, without: in.Without, answers: in.Answers,
+		isCopy: o.Elsewhere != nil}
 }
 
 // adopt takes over the decisions of an unfinished run. It returns an error if the configuration does not fit its plan.
@@ -155,7 +159,7 @@ func (r *call) isDrill() bool { return r.Sandbox && !r.triesReadiness }
 // goneMachines returns the names and addresses of each machine that --gone gives up, by its member.
 func (r *call) goneMachines(plan *Plan) map[string][]string {
 	gone := map[string][]string{}
-	for _, name := range r.AgentOptions.Gone {
+	for _, name := range r.Gone {
 		gone[name] = fencedMachines(r.Members, plan.memberNames(), []string{name})
 	}
 	return gone

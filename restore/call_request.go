@@ -11,7 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/message"
 )
 
-// This file turns the options of a call into a request for the rules, and into the commands that messages name.
+// This file turns the intent of a call into a request for the rules, and into the commands that messages name.
 
 // requestFor returns what the person has asked for, as package decide reads it.
 func (r *call) requestFor(action decide.Action) decide.Request {
@@ -115,13 +115,6 @@ const passwordFlag = "--set-password"
 
 const acceptFlag = "--accept-unverified"
 
-// answersOf returns the answers in the options of a call.
-func answersOf(o *Options) Answers {
-	a := o.AgentOptions
-	return Answers{Fenced: o.Fenced, KeepLeased: a.KeepLeased, DropLeased: a.DropLeased, PatroniSync: a.PatroniSync,
-		OpenPaused: a.OpenPaused, AcceptUnverified: a.AcceptUnverified, SetPassword: o.SetPassword}
-}
-
 // or returns the answers, and those of b that a lacks.
 func (a Answers) or(b Answers) Answers {
 	first := func(a, b []string) []string {
@@ -143,10 +136,19 @@ func (a Answers) or(b Answers) Answers {
 
 // agentOptions returns the options of the agents, with the run's answers.
 func (r *call) agentOptions() agents.Options {
-	o, a := r.AgentOptions, r.answers
-	o.KeepLeased, o.DropLeased, o.AcceptUnverified = a.KeepLeased, a.DropLeased, a.AcceptUnverified
-	o.PatroniSync, o.OpenPaused, o.Later = a.PatroniSync, a.OpenPaused, r.later
+	o := r.agentOptionsWith(r.answers)
+	o.Later = r.later
 	return o
+}
+
+// agentOptionsWith returns the options of the agents for a call that prepares a restore with these answers.
+func (r *call) agentOptionsWith(a Answers) agents.Options {
+	return agents.Options{
+		KeepPrefixes: r.KeepPrefixes, PatroniNodes: r.PatroniNodes, Elsewhere: r.isCopy,
+		KeepLeased: a.KeepLeased, DropLeased: a.DropLeased, AcceptUnverified: a.AcceptUnverified,
+		PatroniSync: a.PatroniSync, OpenPaused: a.OpenPaused,
+		Gone: r.Gone, PatroniConfig: r.PatroniConfig,
+	}
 }
 
 // repeatFlags returns the answers as flags, for commands that are printed.
@@ -172,6 +174,6 @@ func (r *call) repeatFlags() (flags []message.Flag) {
 	}
 	add("--keep-leased", a.KeepLeased...)
 	add("--drop-leased", a.DropLeased...)
-	add(acceptFlag, r.AgentOptions.AcceptUnverified...) // it gives rows up, so it counts for one call
+	add(acceptFlag, r.AcceptUnverified...) // it gives rows up, so it counts for one call
 	return flags
 }

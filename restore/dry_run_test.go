@@ -32,7 +32,7 @@ func TestDryRunChangesNothing(t *testing.T) {
 	}
 	for _, confirm := range []func(context.Context, restore.Plan) (bool, error){nil, sayYes} {
 		r := b.before(hostapi.ActLock, func() { t.Error("a dry run locks a host") }, overHealthy,
-			func(o *restore.Options) {
+			func(o *options) {
 				o.DryRun, o.Confirm, o.DiscardWrites, o.PruneUnproven = true, confirm, true, true
 			})
 		if _, err := r.Run(t.Context()); !errors.Is(err, restore.ErrDeclined) {
@@ -61,7 +61,7 @@ func TestDryRunReplacesNoMember(t *testing.T) {
 	lost.Kill(t)
 	lost.Wipe(t)
 	r := b.before(hostapi.ActLock, func() { t.Error("a dry run locks a host") },
-		func(o *restore.Options) { o.DryRun = true })
+		func(o *options) { o.DryRun = true })
 	if _, err := r.ReplaceMember(t.Context(), lost.Name); !errors.Is(err, restore.ErrDeclined) {
 		t.Errorf("want only the plan: %v", err)
 	}
@@ -72,7 +72,7 @@ func TestDryRunContinuesNoRestore(t *testing.T) {
 	b := newBed(t, etcdtest.Options{Members: 1})
 	b.fill(3)
 	b.backup()
-	again := append(b.interruptAt("done:exchange", overHealthy), func(o *restore.Options) { o.DryRun = true })
+	again := append(b.interruptAt("done:exchange", overHealthy), func(o *options) { o.DryRun = true })
 	r := b.before(hostapi.ActLock, func() { t.Error("a dry run locks a host") }, again...)
 	if _, err := r.Run(t.Context()); err == nil {
 		t.Error("the run was continued")

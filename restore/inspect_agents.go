@@ -81,7 +81,7 @@ func (ro *roster) heldAgents(plan *Plan) []agents.Configured {
 
 // unusedSettings returns the scopes for which the operator gives settings that the plan does not have.
 func (ro *roster) unusedSettings(plan *Plan) []string {
-	planned, given := slices.Collect(maps.Values(plan.Source.Keys)), ro.AgentOptions.PatroniConfig
+	planned, given := slices.Collect(maps.Values(plan.Source.Keys)), ro.PatroniConfig
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(given)), func(scope string) bool {
 		i := slices.IndexFunc(planned, func(value []byte) bool { return bytes.Equal(value, given[scope]) })
 		if i >= 0 {
@@ -207,7 +207,7 @@ func (ro *roster) remindAgents(ctx context.Context, stored func() *history.Histo
 	read := sync.OnceValues(func() ([]catalog.AgentFacts, bool) { return ro.archive.readRecentFacts(ctx, stored()) })
 	all := slices.Clone(asked)
 	for i, c := range all {
-		known := agents.Known{Time: plan.Source.Time, PatroniNodes: ro.AgentOptions.PatroniNodes,
+		known := agents.Known{Time: plan.Source.Time, PatroniNodes: ro.PatroniNodes,
 			Gone: slices.Collect(maps.Values(ro.goneMachines(plan))), Fenced: fenced, Hostless: ro.isHostless}
 		if plan.lastState != nil {
 			known.Last = plan.lastState.Keys

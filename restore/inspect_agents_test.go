@@ -46,7 +46,7 @@ func TestRecentFacts(t *testing.T) {
 		{hourlyBackups{hours: 1, listErr: errors.New("one store is down")}, "[0] false"},
 		{hourlyBackups{}, "[] false"},
 	} {
-		r := newRestoration(&Options{Repository: test.backups})
+		r := restorationOf(&Options{Repository: test.backups})
 		h := &history.History{Backups: test.backups}
 		h.Snaps, h.SnapsErr = test.backups.Snapshots(t.Context())
 		facts, complete := r.archive.readRecentFacts(t.Context(), h)

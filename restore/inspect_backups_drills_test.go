@@ -78,7 +78,7 @@ func TestDrillCheck(t *testing.T) {
 		if test.noRecord {
 			repo.err = errors.New("store away")
 		}
-		r := newRestoration(&Options{Repository: repo})
+		r := restorationOf(&Options{Repository: repo})
 		checks := r.archive.checkDrill(t.Context(), &storedHistory{Backups: repo, Snaps: test.snaps},
 			&databaseSource{Kind: "store", ID: test.source})
 		if test.status == "" {
@@ -92,7 +92,7 @@ func TestDrillCheck(t *testing.T) {
 			t.Errorf("%s: %+v, want %s with %q and without %q", test.name, checks, test.status, test.says, test.saysNot)
 		}
 	}
-	r := newRestoration(&Options{})
+	r := restorationOf(&Options{})
 	if checks := r.archive.checkDrill(t.Context(), &storedHistory{Snaps: []catalog.Snapshot{failed}},
 		&databaseSource{Kind: "file", ID: "failed"}); len(checks) > 0 {
 		t.Errorf("of a file: %+v", checks)
@@ -120,7 +120,7 @@ func TestDrillAdviceHasCapturedChanges(t *testing.T) {
 	h.Backups = repo
 	h.listCaptured(t.Context())
 	for revision, want := range map[int64]string{100: "passed", 250: "passed@250", 400: "passed@300"} {
-		checks := newRestoration(&Options{Repository: repo}).archive.checkDrill(t.Context(), h,
+		checks := restorationOf(&Options{Repository: repo}).archive.checkDrill(t.Context(), h,
 			&databaseSource{Kind: "store", ID: "failed", Line: "l1", Revision: revision})
 		if len(checks) != 1 || !strings.HasSuffix(checks[0].What, "--at "+want) {
 			t.Errorf("instead of revision %d: %+v, want --at %s", revision, checks, want)
@@ -146,7 +146,7 @@ func TestRPOOfSurvivors(t *testing.T) {
 		{"the freshest", []Candidate{behind, same, stored}, 0, "the freshest raft log"},
 		{"one is ahead", []Candidate{behind, ahead, stored}, 40, "raft log of ahead"},
 	} {
-		x := &execution{parts: newRestoration(&Options{Now: time.Now}).parts, plan: &Plan{Kind: PlanRestore,
+		x := &execution{parts: restorationOf(&Options{Now: time.Now}).parts, plan: &Plan{Kind: PlanRestore,
 			Started: at.Add(time.Hour), Source: Source{Kind: "survivor", ID: "chosen", Term: 3, Index: 100, Time: at,
 				Candidates: test.others}}}
 		if r := x.reporter().report(nil); r.RPOSeconds != test.rpo || !strings.Contains(r.RPOBasis, test.basis) {

@@ -88,7 +88,7 @@ func TestRefuseUnusual(t *testing.T) {
 				repo.manifests[id] = tc.manifest(h)
 				earlier = append(earlier, catalog.Snapshot{ID: id, Revision: 1, Time: now.Add(-time.Duration(h) * time.Hour)})
 			}
-			r := newRestoration(&Options{Repository: repo})
+			r := restorationOf(&Options{Repository: repo})
 			latest := r.archive.backupOf(tc.manifest(0))
 			latest.ID, latest.Time = "h0", now
 			unlike := r.archive.findUnlike(t.Context(), &storedHistory{Backups: repo}, earlier, latest)
@@ -112,7 +112,7 @@ func TestEmptyBackupIsNotChosenSilently(t *testing.T) {
 	now := time.Date(2026, 11, 22, 5, 55, 0, 0, time.UTC)
 	full := catalog.Snapshot{ID: "full", Line: "l1", Time: now, Revision: 50}
 	lines := []catalog.Line{{Line: "l1"}, {Line: "l2", Time: now, Empty: true, Accepted: true}}
-	r := newRestoration(&Options{Now: func() time.Time { return now },
+	r := restorationOf(&Options{Now: func() time.Time { return now },
 		Repository: &counted{manifests: map[string]catalog.Manifest{"full": {Keys: 49}}}})
 	for _, empty := range []catalog.Snapshot{{Line: "l1", Time: now, Revision: 51}, {Line: "l2", Time: now, Revision: 1}} {
 		g := &groundwork{history: &storedHistory{Backups: r.Repository, Lines: lines}, o: &observation{}}

@@ -35,7 +35,7 @@ func TestFindersShareTheListing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, h := newRestoration(&Options{Repository: repo}), &storedHistory{History: *history.Load(t.Context(), repo)}
+	r, h := restorationOf(&Options{Repository: repo}), &storedHistory{History: *history.Load(t.Context(), repo)}
 	h.Snaps = []catalog.Snapshot{{Revision: 100}}
 	h.listCaptured(t.Context())
 	listsAgain := func(after int64) bool {

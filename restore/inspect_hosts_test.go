@@ -12,7 +12,7 @@ import (
 // A host of 32 bits takes what it can open, and no more: otherwise a restore would end after everything had been sent
 // there.
 func TestSmallHost(t *testing.T) {
-	r := newRestoration(&Options{Members: []hostapi.Placed{{Name: "small"}, {Name: "large"}}})
+	r := restorationOf(&Options{Members: []hostapi.Placed{{Name: "small"}, {Name: "large"}}})
 	o := &observation{states: map[string]hostapi.State{"small": {MaxDatabase: 1 << 31}, "large": {}}}
 	failed := func(size int64) (members []string) {
 		for _, c := range r.fleet.checkSizes(o, size) {
@@ -31,7 +31,7 @@ func TestSmallHost(t *testing.T) {
 }
 
 func TestUnknownVersionSaysWhereToFindIt(t *testing.T) {
-	_, _, err := newRestoration(&Options{}).fleet.findVersion(&observation{}, &databaseSource{})
+	_, _, err := restorationOf(&Options{}).fleet.findVersion(&observation{}, &databaseSource{})
 	if err == nil || !strings.Contains(err.Error(), "etcd --version") {
 		t.Errorf("without a version, the error is %v", err)
 	}

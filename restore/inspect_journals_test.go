@@ -69,7 +69,7 @@ func TestLatest(t *testing.T) {
 // A host that did not answer when the unfinished run was looked for, and answers a moment later, still keeps another
 // from beginning over it.
 func TestOthersAtWork(t *testing.T) {
-	r := newRestoration(&Options{Cluster: "dcs", Command: "requorum", Now: time.Now})
+	r := restorationOf(&Options{Cluster: "dcs", Command: "requorum", Now: time.Now})
 	o := &observation{states: map[string]hostapi.State{"a": {},
 		"b": {Journal: journalOf(t, Plan{Run: "r1", Kind: PlanRestore})}}}
 	for _, kind := range []PlanKind{PlanRestore, PlanReplace} {

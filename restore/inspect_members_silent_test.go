@@ -85,7 +85,7 @@ func TestRollbackWithSilentMember(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := restore.New(o)
+	r, err := newRestorer(o)
 	if err != nil {
 		t.Fatal(err)
 	}

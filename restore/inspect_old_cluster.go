@@ -30,10 +30,10 @@ func (dr *diskReader) oldCluster() (*diskReader, error) {
 		}
 	}
 	old := newCall(&Options{
-		Cluster: e.Cluster, Members: members, Repository: e.Repository, TakeOver: dr.TakeOver,
+		Cluster: e.Cluster, Members: members, Repository: e.Repository,
 		Connect: func([]string) (*etcd.Client, error) { return e.Connect() },
 		Replay:  dr.Replay, Command: dr.Command, Progress: dr.Progress, Log: dr.Log, Now: dr.Now,
-	})
+	}, intent{TakeOver: dr.TakeOver})
 	return &diskReader{call: old, spool: &spool{call: old}, fleet: &fleet{call: old}}, nil
 }
 

@@ -49,7 +49,7 @@ func backUp(ctx context.Context, name string, endpoints []string, repo *reposito
 }
 
 // beside is a cluster that was never started, and the options of a restore that makes it of the one named from.
-func (b *bed) beside(name string, count int, from string, endpoints []string) (*bed, restore.Options) {
+func (b *bed) beside(name string, count int, from string, endpoints []string) (*bed, options) {
 	b.t.Helper()
 	to := &bed{Cluster: etcdtest.StartCluster(b.t, etcdtest.Options{Members: count, Name: name + "-",
 		NotStarted: true}),
@@ -102,7 +102,7 @@ func TestElsewhere(t *testing.T) {
 			r, err := backUp(ctx, name, to.Endpoints(), to.repositoryOf(name), to.Spool, run)
 			return r.ID, err
 		}
-		r, err := restore.New(o)
+		r, err := newRestorer(o)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -124,7 +124,7 @@ func TestElsewhere(t *testing.T) {
 			}
 			return asked
 		}, unasked
-		rm, err := restore.New(mute)
+		rm, err := newRestorer(mute)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -133,7 +133,7 @@ func TestElsewhere(t *testing.T) {
 		}
 		cut := o
 		cut.Progress, cut.Owner = canceller{cancel}, local.Owner(catalog.NewID('r'))
-		rc, err := restore.New(cut)
+		rc, err := newRestorer(cut)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -231,14 +231,14 @@ func TestElsewhereFromSurvivor(t *testing.T) {
 		r, err := backUp(ctx, "far", to.Endpoints(), to.repositoryOf("far"), to.Spool, run)
 		return r.ID, err
 	}
-	from := func(change func(*restore.Options)) *restore.Restorer {
+	from := func(change func(*options)) *restorer {
 		t.Helper()
 		o := o
 		o.Owner = local.Owner(catalog.NewID('r'))
 		if change != nil {
 			change(&o)
 		}
-		r, err := restore.New(o)
+		r, err := newRestorer(o)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -307,7 +307,7 @@ func TestElsewhereFromSurvivor(t *testing.T) {
 	}
 	// Cut off, its spool gone, and the survivor stopped meanwhile: it is read once more, from its disk.
 	ctx, cancel = context.WithCancel(t.Context())
-	_, err = from(func(o *restore.Options) { o.Progress = canceller{cancel} }).Run(ctx)
+	_, err = from(func(o *options) { o.Progress = canceller{cancel} }).Run(ctx)
 	cancel()
 	if !errors.As(err, &stopped) {
 		t.Fatalf("cut off: %v", err)
@@ -323,7 +323,7 @@ func TestElsewhereFromSurvivor(t *testing.T) {
 		}
 	}
 	before := logOf(t, left)
-	report, err := from(func(o *restore.Options) { o.From = "" }).Run(t.Context())
+	report, err := from(func(o *options) { o.From = "" }).Run(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

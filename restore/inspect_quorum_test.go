@@ -68,7 +68,7 @@ func TestQuorum(t *testing.T) {
 		{"fencing one leaves a minority", []member{stopped, away, away}, []string{"c"}, nil, decide.QuorumNo, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r := newRestoration(&Options{Cluster: "dcs", Fenced: tc.fenced})
+			r := newRestoration(&Options{Cluster: "dcs"}, intent{Fenced: tc.fenced})
 			o := &observation{states: map[string]hostapi.State{}, errs: map[string]error{}, healthy: tc.healthy}
 			for i, m := range tc.members {
 				name := string(rune('a' + i))
@@ -125,7 +125,7 @@ func TestWaitForARestart(t *testing.T) {
 
 // The cluster's own list of members decides, also where the configuration names others.
 func TestListedMembers(t *testing.T) {
-	r := newRestoration(&Options{Cluster: "dcs"})
+	r := restorationOf(&Options{Cluster: "dcs"})
 	o := &observation{states: map[string]hostapi.State{}}
 	for i := range 3 {
 		name := fmt.Sprintf("m%d", i+1)

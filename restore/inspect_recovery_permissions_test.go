@@ -8,7 +8,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/requorum/requorum/internal/etcdtest"
-	"github.com/requorum/requorum/restore"
 )
 
 // A transaction that etcd 3.4 permitted, and that only the raft log has, is restored. The host does not know the
@@ -31,7 +30,7 @@ func TestSurvivorWithOlderPermissions(t *testing.T) {
 		t.Fatal(err)
 	}
 	killAll(t, b.Members())
-	r := b.run(func(o *restore.Options) { o.TargetVersion = etcdtest.Versions()[0] })
+	r := b.run(func(o *options) { o.TargetVersion = etcdtest.Versions()[0] })
 	if !slices.ContainsFunc(b.rows(), func(row etcdtest.Row) bool { return row.Key == "/app/late" }) {
 		t.Errorf("/app/late is lost; the source was %+v", r.Source)
 	}

@@ -37,7 +37,7 @@ func TestSalvagedDiskBeatsASoundOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.Members[0].On = crashLoop{o.Members[0].On}
-	r, err := restore.New(o)
+	r, err := newRestorer(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestOnlyTheBestLogIsAskedAbout(t *testing.T) {
 			o.Members[i].On = crashLoop{m.On}
 		}
 
-		r, err := restore.New(o)
+		r, err := newRestorer(o)
 		if err != nil {
 			t.Fatal(err)
 		}

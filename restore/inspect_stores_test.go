@@ -30,7 +30,7 @@ func (withBucket) Changes() *archive.Archive { return &archive.Archive{Buckets: 
 // A bucket cannot be unmounted, so only the record of a newer backup makes an empty one a question.
 func TestNewBucketIsNoQuestion(t *testing.T) {
 	now := time.Date(2026, 11, 22, 5, 55, 0, 0, time.UTC)
-	r := newRestoration(&Options{Repository: withBucket{}, Progress: progress.Discard{},
+	r := restorationOf(&Options{Repository: withBucket{}, Progress: progress.Discard{},
 		Now: func() time.Time { return now }})
 	known := storedHistory{Backups: withBucket{},
 		Snaps: []catalog.Snapshot{{ID: "b1", Time: now.Add(-time.Hour), Stores: []string{"offsite"}}}}
@@ -48,7 +48,7 @@ func TestNewBucketIsNoQuestion(t *testing.T) {
 
 // The source does not matter for the doubt about an empty directory.
 func TestEmptyDirectoryIsRecorded(t *testing.T) {
-	r := newRestoration(&Options{Repository: twoStores{}, Progress: progress.Discard{}})
+	r := restorationOf(&Options{Repository: twoStores{}, Progress: progress.Discard{}})
 	for _, source := range []Source{{Kind: "file"}, {Kind: "survivor"}} {
 		sight := r.archive.describeSight(&storedHistory{Backups: twoStores{}}, &Plan{Source: source})
 		if sight == nil || len(sight.Empty) != 2 {
@@ -101,8 +101,8 @@ func TestStoreChecks(t *testing.T) {
 		{"there is no backup", storedHistory{}, "", "", ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r := newRestoration(&Options{Repository: twoStores{}, At: tc.at, Progress: progress.Discard{},
-				Now: func() time.Time { return now }})
+			r := newRestoration(&Options{Repository: twoStores{}, Progress: progress.Discard{},
+				Now: func() time.Time { return now }}, intent{At: tc.at})
 			tc.known.Backups = r.Repository
 			checks, doubts := r.archive.checkStores(&tc.known)
 			src := &decide.Source{Kind: decide.FromStore, ID: "b1", Ref: "b1", Backup: &history.Backup{}}
@@ -156,7 +156,7 @@ func TestBackupShowsNewWrites(t *testing.T) {
 	} {
 		imported := catalog.Snapshot{ID: "import", Line: "imported", Time: started, Revision: 99}
 		o := &Options{Repository: withBackups{snaps: []catalog.Snapshot{imported, b}}, Now: time.Now}
-		x := &execution{parts: newRestoration(o).parts, plan: plan}
+		x := &execution{parts: restorationOf(o).parts, plan: plan}
 		witness, err := x.recheck().findNewWrites(t.Context(), nil)
 		got := ""
 		if witness != nil {

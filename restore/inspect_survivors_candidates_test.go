@@ -79,7 +79,7 @@ func TestLaterWritesProveNoRPO(t *testing.T) {
 
 // A member that was started empty has forgotten what it had acknowledged, so it is no witness for RPO 0.
 func TestEmptyMemberClosesNoGap(t *testing.T) {
-	r := newRestoration(&Options{Members: make([]hostapi.Placed, 3)})
+	r := restorationOf(&Options{Members: make([]hostapi.Placed, 3)})
 	for revision, wantGap := range map[int64]bool{1: true, 5: false} {
 		if gap := r.disks.describeGap([]history.Disk{{Revision: 8}, {Revision: revision}}); (gap != "") != wantGap {
 			t.Errorf("beside revision %d, the gap is %q", revision, gap)

@@ -186,7 +186,7 @@ func TestSurvivorOfPowerLoss(t *testing.T) {
 				return
 			}
 			// One of the three was kept: what was only in its log is there again.
-			report, err = b.restorer(nil, func(o *restore.Options) { o.DiscardWrites = true }).Rollback(t.Context(), "")
+			report, err = b.restorer(nil, func(o *options) { o.DiscardWrites = true }).Rollback(t.Context(), "")
 			if err != nil {
 				t.Fatalf("rollback: %v", err)
 			}
@@ -245,7 +245,7 @@ func TestSurvivorsCompared(t *testing.T) {
 	rest := slices.DeleteFunc(slices.Clone(b.Members()), func(m *etcdtest.Member) bool { return m == old })
 	killAll(t, rest)
 
-	plan := func(change ...func(*restore.Options)) restore.Plan {
+	plan := func(change ...func(*options)) restore.Plan {
 		t.Helper()
 		p, err := b.restorer(nil, change...).Plan(t.Context())
 		if err != nil {
@@ -253,7 +253,7 @@ func TestSurvivorsCompared(t *testing.T) {
 		}
 		return p
 	}
-	from := func(source string) func(*restore.Options) { return func(o *restore.Options) { o.From = source } }
+	from := func(source string) func(*options) { return func(o *options) { o.From = source } }
 	b.setup.Options.TargetVersion = etcdtest.Latest // a cluster this young has not written down which version it has
 
 	p := plan() // there is no backup at all
@@ -421,7 +421,7 @@ func TestSurvivorOfRestored(t *testing.T) {
 	if _, err := b.restorer(nil).Prune(t.Context(), "", false); !errors.As(err, new(restore.Refusal)) {
 		t.Errorf("no backup has the late writes, and nothing can save them: %v", err)
 	}
-	kept, err := b.restorer(nil, func(o *restore.Options) { o.DiscardWrites = true }).Prune(t.Context(), "", false)
+	kept, err := b.restorer(nil, func(o *options) { o.DiscardWrites = true }).Prune(t.Context(), "", false)
 	if err != nil || len(kept) != 2 {
 		t.Errorf("pruned %v, %v, want what both restores kept", kept, err)
 	}
@@ -478,7 +478,7 @@ func TestSourceInACrashLoop(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.Members[0].On = crashLoop{o.Members[0].On}
-	r, err := restore.New(o)
+	r, err := newRestorer(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -541,7 +541,7 @@ func TestRefusalOffersOwnBackup(t *testing.T) {
 	if len(refusals) == 0 || firstChoice(err) != "--at "+own.ID {
 		t.Fatalf("want a refusal that offers --at %s: %v", own.ID, err)
 	}
-	b.run(func(o *restore.Options) { o.At = own.ID })
+	b.run(func(o *options) { o.At = own.ID })
 }
 
 // A raft log without its database can have the only copy of a write.
@@ -560,7 +560,7 @@ func TestPruneKeepsLogWithoutDatabase(t *testing.T) {
 	if refused, _ := errors.AsType[agents.Refusal](err); refused.Flag != "--discard-writes" {
 		t.Errorf("prune of a dir with only a raft log: %v", err)
 	}
-	kept, err := b.restorer(nil, func(o *restore.Options) { o.DiscardWrites = true }).Prune(t.Context(), "", false)
+	kept, err := b.restorer(nil, func(o *options) { o.DiscardWrites = true }).Prune(t.Context(), "", false)
 	if err != nil || len(kept) != 1 {
 		t.Errorf("with --discard-writes, pruned %v, %v", kept, err)
 	}

@@ -115,14 +115,14 @@ func (c comparison) findStoredDoubts(ctx context.Context, known knownState) (dou
 
 // newDataRule returns which leased keys of some states are data, by the configuration and by the answers of a run.
 func (r *call) newDataRule(a Answers, timing agents.Timing, states ...agents.Reader) agents.DataRule {
-	o := r.AgentOptions
+	o := r.agentOptionsWith(r.Answers)
 	o.KeepLeased, o.DropLeased, o.Timing = a.KeepLeased, a.DropLeased, timing
 	return agents.NewDataRule(r.Agents, o, states...)
 }
 
 // keeps returns whether a key keeps its lease, by the configuration and by the answers of a run.
 func (r *call) keeps(a Answers) func(key string) bool {
-	o := r.AgentOptions
+	o := r.agentOptionsWith(r.Answers)
 	o.KeepLeased, o.DropLeased = a.KeepLeased, a.DropLeased
 	return func(key string) bool {
 		_, kept := o.Keeps(key)

@@ -107,7 +107,7 @@ func TestForeign(t *testing.T) {
 					{ID: line + url, Name: "etcd1", PeerURLs: []string{url}},
 				}}
 			}
-			r := newRestoration(&Options{Repository: repo,
+			r := restorationOf(&Options{Repository: repo,
 				Members: []hostapi.Placed{{Name: "etcd1", PeerURL: here}}})
 			last := stored.Snaps[len(stored.Snaps)-1]
 			f := r.gatherer.findForeign(t.Context(), stored, &observation{}, history.ClusterOfBackup(repo.byID[last.ID]),

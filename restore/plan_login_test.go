@@ -8,7 +8,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/requorum/requorum/internal/etcdtest"
-	"github.com/requorum/requorum/restore"
 )
 
 // A client that had logged in before a disaster continues after the restore: its token, which names an index of the
@@ -39,7 +38,7 @@ func TestClientsThatHadLoggedIn(t *testing.T) {
 		}
 		clients = append(clients, b.loggedIn())
 	}
-	again := func(o *restore.Options) { o.At = taken.ID }
+	again := func(o *options) { o.At = taken.ID }
 	for _, after := range []string{"a restore", "another restore of the same backup"} {
 		b.Kill(t)
 		b.Wipe(t)
@@ -48,7 +47,7 @@ func TestClientsThatHadLoggedIn(t *testing.T) {
 	}
 	b.run(again, overHealthy)
 	goOn("a restore over a healthy cluster")
-	if _, err := b.restorer(nil, func(o *restore.Options) { o.DiscardWrites = true }).Rollback(t.Context(),
+	if _, err := b.restorer(nil, func(o *options) { o.DiscardWrites = true }).Rollback(t.Context(),
 		""); err != nil {
 		t.Fatalf("rollback: %v", err)
 	}

@@ -47,7 +47,7 @@ func (pl *planner) newPlan(kind PlanKind) (Plan, error) {
 	}
 	plan := Plan{Format: planFormat, Run: catalog.NewID(catalog.KindRun), Kind: kind, Cluster: pl.Cluster,
 		Started: pl.Now().UTC(),
-		Request: Request{At: pl.At, From: pl.From, Answers: pl.answers, ReplaceHealthy: pl.ReplaceHealthy == pl.Cluster},
+		Request: SavedRequest{At: pl.At, From: pl.From, Answers: pl.answers, ReplaceHealthy: pl.ReplaceHealthy == pl.Cluster},
 		Without: pl.without, Hostless: pl.isHostless, Bump: Bump, Token: "requorum-" + hex.EncodeToString(token)}
 	if pl.Elsewhere != nil {
 		plan.Elsewhere = pl.Elsewhere.Cluster

@@ -62,13 +62,13 @@ func TestRefusedBeforeTheFetch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	restorer := func(change ...func(*restore.Options)) *restore.Restorer {
+	prepare := func(change ...func(*options)) *restorer {
 		r := b.restorer(nil, change...)
 		r.Repository = repo
 		store.read.Store(0)
 		return r
 	}
-	refused := func(r *restore.Restorer, why string) {
+	refused := func(r *restorer, why string) {
 		t.Helper()
 		if _, err := r.Run(t.Context()); err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("the restore ended with %v, want %q", err, why)
@@ -78,8 +78,8 @@ func TestRefusedBeforeTheFetch(t *testing.T) {
 		}
 	}
 
-	refused(restorer(), "--replace-healthy dcs")
-	plan, err := restorer().Plan(t.Context())
+	refused(prepare(), "--replace-healthy dcs")
+	plan, err := prepare().Plan(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "--replace-healthy dcs") || plan.TargetRevision == 0 {
 		t.Errorf("a dry run over a healthy cluster ended with %v, and its plan is\n%s", err, plan.Text())
 	}
@@ -89,7 +89,7 @@ func TestRefusedBeforeTheFetch(t *testing.T) {
 
 	b.Kill(t)
 	b.Wipe(t)
-	anonymous := restorer()
+	anonymous := prepare()
 	anonymous.Credentials = restore.Credentials{}
 	refused(anonymous, "authentication is enabled, but no user is given")
 	listener, err := net.Listen("tcp", b.Members()[0].Addr())
@@ -98,7 +98,7 @@ func TestRefusedBeforeTheFetch(t *testing.T) {
 	}
 	defer listener.Close()
 	openOtherDatabase(t)
-	refused(restorer(), "is taken by process")
+	refused(prepare(), "is taken by process")
 }
 
 // openOtherDatabase keeps the database of another data dir open, as a parallel test can. That makes this process no

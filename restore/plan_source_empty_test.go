@@ -52,14 +52,14 @@ func TestEmpty(t *testing.T) {
 		t.Fatal(err)
 	}
 	keys := map[string][]byte{"/service/main/config": []byte(`{"ttl": 30}`)}
-	withAgent := func(a agents.Agent) func(*restore.Options) {
-		return func(o *restore.Options) {
+	withAgent := func(a agents.Agent) func(*options) {
+		return func(o *options) {
 			o.Agents = []agents.Configured{{Name: "patroni /service/main", Kind: "patroni", Agent: a}}
 		}
 	}
 	seeds := withAgent(seeder{general, keys})
-	empty := func(o *restore.Options) { o.From = restore.FromEmpty }
-	refused := func(what, answer string, change ...func(*restore.Options)) {
+	empty := func(o *options) { o.From = restore.FromEmpty }
+	refused := func(what, answer string, change ...func(*options)) {
 		t.Helper()
 		_, err := b.restorer(nil, append(change, empty)...).Run(t.Context())
 		refusals, _ := agents.SplitRefusals(err)
@@ -69,7 +69,7 @@ func TestEmpty(t *testing.T) {
 			t.Errorf("want a refusal because %q, with %q: %v", what, answer, err)
 		}
 	}
-	suggested := func(want bool, change ...func(*restore.Options)) {
+	suggested := func(want bool, change ...func(*options)) {
 		t.Helper()
 		_, err := b.restorer(nil, change...).Run(t.Context())
 		if got := strings.Contains(err.Error(), "restore dcs --empty"); !errors.Is(err, restore.ErrNothingToRestore) ||
@@ -114,7 +114,7 @@ func TestEmpty(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	plan, err := b.restorer(nil, seeds, empty, func(o *restore.Options) { o.DiscardBackups = true }).Plan(t.Context())
+	plan, err := b.restorer(nil, seeds, empty, func(o *options) { o.DiscardBackups = true }).Plan(t.Context())
 	if text := plan.Text(); err != nil || plan.Source.Keys != nil || !strings.Contains(text,
 		"Are these all Patroni scopes") ||
 		!strings.Contains(text, "patroni /service/main (with old settings)") {
@@ -128,7 +128,7 @@ func TestEmpty(t *testing.T) {
 		if point == "before:stage:1" {
 			interrupt()
 		}
-	}, seeds, empty, func(o *restore.Options) { o.DiscardBackups = true }).Run(ctx)
+	}, seeds, empty, func(o *options) { o.DiscardBackups = true }).Run(ctx)
 	if _, ok := errors.AsType[*restore.Stopped](err); !ok {
 		t.Fatalf("an interrupted run: %v", err)
 	}

@@ -30,8 +30,12 @@ func New(o Options) (*Restorer, error) {
 // The report contains what the run has done, also beside an error. [ErrAgents] and [ErrPartly] come with a complete
 // report. [*Stopped] has the state of every member and the next commands. Before anything is changed, the error is
 // [*ChecksError], [Refusal], [ErrNothingToRestore], [ErrLocked] or that of the source.
-func (r *Restorer) Run(ctx context.Context) (Report, error) {
-	run := r.begin()
+func (r *Restorer) Run(ctx context.Context, q Request) (Report, error) {
+	if err := q.check(&r.Options); err != nil {
+		return Report{}, err
+	}
+
+	run := r.begin(intent{Request: q})
 	report, err := run.restore(ctx)
 	report.Times = run.Progress.take()
 	return report, err
@@ -39,10 +43,15 @@ func (r *Restorer) Run(ctx context.Context) (Report, error) {
 
 // Plan returns what a restore would do. It reads and computes, in the spool, and changes nothing on any host. What a
 // restore would refuse is an error beside the plan, which is filled as far as possible.
-func (r *Restorer) Plan(ctx context.Context) (Plan, error) { return r.begin().planOnly(ctx) }
+func (r *Restorer) Plan(ctx context.Context, q Request) (Plan, error) {
+	if err := q.check(&r.Options); err != nil {
+		return Plan{}, err
+	}
 
-// Rollback undoes a run, or resumes an unfinished rollback. An empty run is the latest one. Report and errors are those
-// of [Restorer.Run].
+	return r.begin(intent{Request: q}).planOnly(ctx)
+}
+
+// Rollback undoes a run, or resumes an unfinished rollback. Report and errors are those of [Restorer.Run].
 //
 // Until a member of the new cluster was started, Rollback renames the old data dirs back and starts the members that
 // ran before; a stopped cluster with held agents needs WithoutHold for that. Afterwards clients may have seen what the
@@ -59,53 +68,56 @@ func (r *Restorer) Plan(ctx context.Context) (Plan, error) { return r.begin().pl
 //
 // A run is rolled back once, and a restore that was killed while it was planned has changed nothing: both return
 // [ErrNothingToRollBack]. To undo a rollback, name its own run.
-func (r *Restorer) Rollback(ctx context.Context, run string) (Report, error) {
-	return r.begin().rollback(ctx, run)
+func (r *Restorer) Rollback(ctx context.Context, q RollbackRequest) (Report, error) {
+	if err := r.checkWithout(q.Without); err != nil {
+		return Report{}, err
+	}
+
+	return r.begin(q.intent()).rollback(ctx, q.Run)
 }
 
 // PlanReplace returns what [Restorer.ReplaceMember] would do. It changes nothing. What would be refused is an error
 // beside the plan.
-func (r *Restorer) PlanReplace(ctx context.Context, name string) (Plan, error) {
-	return r.begin().planReplaceOnly(ctx, name)
+func (r *Restorer) PlanReplace(ctx context.Context, q ReplaceRequest) (Plan, error) {
+	return r.begin(q.intent()).planReplaceOnly(ctx, q.Member)
 }
 
 // ReplaceMember replaces one lost member while the others serve. The cluster removes the old member and adds a learner,
 // which starts with only its identity, catches up, and gets its vote. The member's old dirs are kept. After an
 // interruption the same call continues. Report and errors are those of [Restorer.Run].
-func (r *Restorer) ReplaceMember(ctx context.Context, name string) (Report, error) {
-	return r.begin().replaceMember(ctx, name)
+func (r *Restorer) ReplaceMember(ctx context.Context, q ReplaceRequest) (Report, error) {
+	return r.begin(q.intent()).replaceMember(ctx, q.Member)
 }
 
-// Prune removes the old dirs that a run kept, or those of all runs if run is empty, and returns them. With dryRun it
-// only returns them, also beside a refusal.
+// Prune removes the old dirs that runs have kept, and returns them.
 //
 // Dirs with contents that no backup has are first given to Save, unless DiscardWrites is set. Prune returns a [Refusal]
 // if that fails, and for a run that did not end well, until PruneUnproven allows it.
-func (r *Restorer) Prune(ctx context.Context, run string, dryRun bool) ([]Kept, error) {
-	return r.begin().prune(ctx, run, dryRun || r.DryRun)
+func (r *Restorer) Prune(ctx context.Context, q PruneRequest) ([]Kept, error) {
+	return r.begin(intent{DiscardWrites: q.DiscardWrites, PruneUnproven: q.PruneUnproven}).prune(ctx, q)
 }
 
 // Survey asks as a restore does: from here, on the members' own hosts, and members that only the newest backup or the
 // disks name. Then it reads the disks, and asks the agents. It changes nothing. It also returns the history that it has
-// loaded. The error is that of ctx, or names what the options lack.
-//
-// The endpoints are asked together with the client URLs, and the members of the result are those at the endpoints.
-// complete can add to their answers while the disks are read.
-func (r *Restorer) Survey(ctx context.Context, endpoints []string,
-	complete func(diagnosis.Survey) diagnosis.Survey) (diagnosis.Survey, *history.History, error) {
+// loaded. The error is that of ctx, or names an unknown member.
+func (r *Restorer) Survey(ctx context.Context, q SurveyRequest) (diagnosis.Survey, *history.History, error) {
+	if err := r.checkWithout(q.Gone); err != nil {
+		return diagnosis.Survey{}, nil, err
+	}
+
 	o := r.Options
 	o.Members = limitHosts(o.Members)
-	run := newRestoration(&o)
-	run.handover, run.fleet.endpoints, run.archive.skipsRecords = r.Handover, endpoints, true
+	run := newRestoration(&o, intent{Without: q.Gone, Fenced: q.Gone})
+	run.handover, run.fleet.endpoints, run.archive.skipsRecords = r.Handover, q.Endpoints, true
 	r.Handover.Forget() // an earlier survey
 	g, err := run.gatherer.gather(ctx)
 	if err != nil {
 		return diagnosis.Survey{}, nil, err
 	}
 
-	found := g.o.here.At(endpoints)
+	found := g.o.here.At(q.Endpoints)
 	var completing sync.WaitGroup
-	completing.Go(func() { found = complete(found) })
+	completing.Go(func() { found = q.Complete(found) })
 	hosts, err := run.gatherFacts(ctx, g)
 	completing.Wait()
 	found.Hosts = hosts
@@ -115,7 +127,7 @@ func (r *Restorer) Survey(ctx context.Context, endpoints []string,
 // Latest returns the latest run that the hosts remember, or the unfinished one if there is one. It returns nil if they
 // remember no run.
 func (r *Restorer) Latest(ctx context.Context) (*HostRun, error) {
-	last, err := r.begin().fleet.latest(ctx)
+	last, err := r.begin(intent{}).fleet.latest(ctx)
 	if last != nil {
 		last.Plan = last.Plan.shown()
 	}
@@ -129,14 +141,14 @@ type restoration struct {
 	handover *Handover // can be nil
 }
 
-func (r *Restorer) begin() *restoration {
-	begun := newRestoration(&r.Options)
+func (r *Restorer) begin(in intent) *restoration {
+	begun := newRestoration(&r.Options, in)
 	begun.asked, begun.handover = r.Now(), r.Handover
 	return begun
 }
 
-func newRestoration(o *Options) *restoration {
-	return &restoration{parts: newParts(newCall(o))}
+func newRestoration(o *Options, in intent) *restoration {
+	return &restoration{parts: newParts(newCall(o, in))}
 }
 
 // with returns a restoration for a changed copy of the call.

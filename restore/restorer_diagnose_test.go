@@ -15,13 +15,14 @@ import (
 )
 
 // surveyFacts returns the facts of a survey whose endpoints are the client URLs.
-func surveyFacts(t *testing.T, r *restore.Restorer) diagnosis.Facts {
+func surveyFacts(t *testing.T, r *restorer) diagnosis.Facts {
 	t.Helper()
 	var endpoints []string
 	for _, m := range r.Members {
 		endpoints = append(endpoints, m.ClientURL)
 	}
-	s, _, err := r.Survey(t.Context(), endpoints, func(s diagnosis.Survey) diagnosis.Survey { return s })
+	s, _, err := r.Survey(t.Context(), restore.SurveyRequest{Endpoints: endpoints, Gone: r.Without,
+		Complete: func(s diagnosis.Survey) diagnosis.Survey { return s }})
 	if err != nil || len(s.Members) != len(endpoints) {
 		t.Fatalf("the survey has the members %+v: %v", s.Members, err)
 	}
@@ -31,7 +32,7 @@ func surveyFacts(t *testing.T, r *restore.Restorer) diagnosis.Facts {
 }
 
 // diagnose returns the cause for which no member serves, its advice, and how many disks have each state.
-func diagnose(t *testing.T, r *restore.Restorer) (cause diagnosis.Cause, advice string,
+func diagnose(t *testing.T, r *restorer) (cause diagnosis.Cause, advice string,
 	disks map[diagnosis.DiskState]int) {
 	t.Helper()
 	facts := surveyFacts(t, r)

@@ -41,7 +41,7 @@ func (f Forecast) Refusals(ctx context.Context) ([]message.Finding, error) {
 			PeerURL: strings.Join(m.PeerURLs, ",")}})
 		lost.states[m.Name] = hostapi.State{}
 	}
-	r := (&Restorer{Options: o}).begin()
+	r := (&Restorer{Options: o}).begin(intent{})
 	r.archive.create = f.Finder.Create
 
 	stored := &storedHistory{History: *f.Finder.History, loaded: f.Finder.History, runs: f.Restores}

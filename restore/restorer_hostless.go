@@ -14,12 +14,12 @@ import (
 // beside an error. The errors are those of [Restorer.Plan], and those of c.
 //
 // Other programs use RestoreDataDir of package requorum, which calls this function.
-func PlanHostless(ctx context.Context, o Options, c courier) (Plan, error) {
+func PlanHostless(ctx context.Context, o Options, q Request, c courier) (Plan, error) {
 	if o.Repository == nil || o.Predict == nil || o.SpoolDir == "" {
 		return Plan{}, errors.New("options are incomplete: repository, predict and spool dir are needed")
 	}
-	o.Members, o.APIServers, o.Fenced = nil, nil, nil
-	r := beginHostless(o)
+	o.Members, o.APIServers, q.Fenced = nil, nil, nil
+	r := beginHostless(o, q)
 	r.spool.sweep(nil)
 
 	plan, err := r.planner.newPlan(PlanRestore)
@@ -40,7 +40,7 @@ func PlanHostless(ctx context.Context, o Options, c courier) (Plan, error) {
 // ProveHostless proves the cluster of a plan from [PlanHostless] over the network, releases its agents, and waits for
 // their verdicts. It records the run unless the options have no repository. Members in Without are not asked. It can
 // be repeated, on any machine. The report and the errors are those of [Restorer.Run], except for [*Stopped].
-func ProveHostless(ctx context.Context, o Options, plan Plan) (Report, error) {
+func ProveHostless(ctx context.Context, o Options, q Request, plan Plan) (Report, error) {
 	if !plan.Hostless || plan.Prepared == nil || o.Connect == nil {
 		return Report{}, errors.New("options are incomplete: a plan from PlanHostless and connect are needed")
 	}
@@ -53,8 +53,8 @@ func ProveHostless(ctx context.Context, o Options, plan Plan) (Report, error) {
 	for _, m := range plan.Members {
 		o.Members = append(o.Members, hostapi.Placed{Member: m})
 	}
-	plan.Without = slices.Compact(slices.Sorted(slices.Values(slices.Concat(plan.Without, o.Without))))
-	r := beginHostless(o)
+	plan.Without = slices.Compact(slices.Sorted(slices.Values(slices.Concat(plan.Without, q.Without))))
+	r := beginHostless(o, q)
 	r.later = new(r.agentOptions())
 	if err := r.roster.checkHeldAgents(&plan); err != nil {
 		return Report{}, err
@@ -69,11 +69,11 @@ func ProveHostless(ctx context.Context, o Options, plan Plan) (Report, error) {
 }
 
 // beginHostless returns a restoration that reads no disk: neither of a member, nor of an agent.
-func beginHostless(o Options) *restoration {
+func beginHostless(o Options, q Request) *restoration {
 	o.setDefaults()
-	o.Replay, o.AgentOptions.PatroniNodes = nil, nil
+	o.Replay, o.PatroniNodes = nil, nil
 
-	r := (&Restorer{Options: o}).begin()
+	r := (&Restorer{Options: o}).begin(intent{Request: q})
 	r.isHostless = true
 	return r
 }

@@ -65,11 +65,11 @@ func newLiveBed(t *testing.T) *liveBed {
 	return b
 }
 
-func (b *liveBed) withAgent(o *restore.Options) {
+func (b *liveBed) withAgent(o *options) {
 	o.Agents = []agents.Configured{{Name: "kept", Kind: "leased", Agent: b.agent}}
 }
 
-func (b *liveBed) drill(o *restore.Options) {
+func (b *liveBed) drill(o *options) {
 	o.At, o.ReplaceHealthy = b.at, "dcs"
 	b.withAgent(o)
 }

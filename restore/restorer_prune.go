@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 
@@ -32,8 +33,8 @@ type Kept struct {
 }
 
 // prune is [Restorer.Prune].
-func (r *restoration) prune(ctx context.Context, run string, dryRun bool) ([]Kept, error) {
-	if !dryRun {
+func (r *restoration) prune(ctx context.Context, q PruneRequest) ([]Kept, error) {
+	if !q.DryRun {
 		if _, err := r.endOutdated(ctx); err != nil {
 			return nil, fmt.Errorf("prune: %w", err)
 		}
@@ -49,23 +50,23 @@ func (r *restoration) prune(ctx context.Context, run string, dryRun bool) ([]Kep
 	if err != nil {
 		return nil, fmt.Errorf("prune: %w", err)
 	}
-	saver := &dirSaver{r: r, history: history, known: map[fingerprint]dirCopy{}}
+	saver := &dirSaver{r: r, save: q.Save, history: history, known: map[fingerprint]dirCopy{}}
 	switch last := latest(states); {
 	case last == nil:
 		return nil, fmt.Errorf("%w, and nothing to prune: no host remembers a run of cluster %s",
 			ErrNothingToRollBack, r.Cluster)
 	case !last.Ended:
 		return nil, r.unfinishedError(last)
-	case run != "":
-		return r.pruneRun(ctx, saver, run, last.Plan, dryRun)
+	case q.Run != "":
+		return r.pruneRun(ctx, q, saver, last.Plan)
 	default:
-		return r.pruneAll(ctx, saver, states, last.Plan, dryRun)
+		return r.pruneAll(ctx, q, saver, states, last.Plan)
 	}
 }
 
 // pruneAll prunes all runs that have kept dirs.
-func (r *restoration) pruneAll(ctx context.Context, saver *dirSaver, states map[string]hostapi.State, last Plan,
-	dryRun bool) ([]Kept, error) {
+func (r *restoration) pruneAll(ctx context.Context, q PruneRequest, saver *dirSaver, states map[string]hostapi.State,
+	last Plan) ([]Kept, error) {
 	runs := map[string]bool{}
 	for _, s := range states {
 		for _, run := range s.Kept {
@@ -77,15 +78,16 @@ func (r *restoration) pruneAll(ctx context.Context, saver *dirSaver, states map[
 	var kept []Kept
 	var failed []error
 	for _, run := range slices.Sorted(maps.Keys(runs)) {
-		some, err := r.pruneRun(ctx, saver, run, last, dryRun)
+		q.Run = run
+		some, err := r.pruneRun(ctx, q, saver, last)
 		kept, failed = append(kept, some...), append(failed, err)
 	}
 	return kept, errors.Join(failed...)
 }
 
-// pruneRun prunes one run. It removes no dir before all are saved or in a backup.
-func (r *restoration) pruneRun(ctx context.Context, saver *dirSaver, run string, last Plan,
-	dryRun bool) ([]Kept, error) {
+// pruneRun prunes the run of q. It removes no dir before all are saved or in a backup.
+func (r *restoration) pruneRun(ctx context.Context, q PruneRequest, saver *dirSaver, last Plan) ([]Kept, error) {
+	run, dryRun := q.Run, q.DryRun
 	states, errs, err := r.fleet.inspectHosts(ctx, run, false, false)
 	if err == nil {
 		err = joinMap(errs)
@@ -101,7 +103,7 @@ func (r *restoration) pruneRun(ctx context.Context, saver *dirSaver, run string,
 	if len(members) == 0 {
 		return nil, nil
 	}
-	unproven, err := r.findUnproven(ctx, found.Plan, last)
+	unproven, err := q.findUnproven(ctx, found.Plan, last)
 	if err != nil {
 		return nil, err
 	}
@@ -161,19 +163,19 @@ func describeOldDirs(of Plan, unproven string, copies map[string]dirCopy) *decid
 
 // findUnproven returns why the old dirs of a run may still be needed: neither this run nor the last one has proven its
 // cluster, or something was left open that no one has acknowledged. It returns "" for a run that ended well.
-func (r *restoration) findUnproven(ctx context.Context, of, last Plan) (why string, err error) {
+func (q PruneRequest) findUnproven(ctx context.Context, of, last Plan) (why string, err error) {
 	if !of.proven() && (last.Kind == PlanReplace || !last.proven()) {
 		return "its cluster was never proven", nil
 	}
-	if r.Unproven == nil {
+	if q.Unproven == nil {
 		return "", nil
 	}
 	if last.Of == of.Run && len(last.Without) > 0 { // it puts the old dirs of these members back when they return
-		if why, err := r.Unproven(ctx, last.Run); why != "" || err != nil {
+		if why, err := q.Unproven(ctx, last.Run); why != "" || err != nil {
 			return why, err
 		}
 	}
-	return r.Unproven(ctx, of.Run)
+	return q.Unproven(ctx, of.Run)
 }
 
 // The rest of this file decides by contents whether a backup has what an old data dir has, and saves the dir otherwise.
@@ -210,6 +212,7 @@ type fingerprint struct {
 
 // A dirSaver saves the old data dirs of one call of prune.
 type dirSaver struct {
+	save    func(ctx context.Context, db *os.File, reason string) (catalog.Snapshot, error) // can be nil
 	r       *restoration
 	history *storedHistory // with the imports that were saved meanwhile
 	known   map[fingerprint]dirCopy
@@ -282,14 +285,14 @@ func (d *dirSaver) saveContents(ctx context.Context, of Plan, s history.Disk, di
 	}
 	switch {
 	case c.unsaved == "" || c.saved != "" || c.err != nil || d.r.DiscardWrites:
-	case d.r.Save == nil:
+	case d.save == nil:
 		c.err = errors.New("nothing was given to save it with")
 	case onlyCompare:
 		c.awaitsSave = true
 	default:
 		var snap catalog.Snapshot
 		reason := message.SavedDirReason(s.Name, of.Run)
-		if snap, c.err = d.r.Save(ctx, dir.File, reason); c.err == nil {
+		if snap, c.err = d.save(ctx, dir.File, reason); c.err == nil {
 			snap.Imported, snap.SavedFor, c.saved = true, reason, snap.ID
 			d.history.Snaps = append(d.history.Snaps, snap)
 		}

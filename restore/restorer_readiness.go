@@ -32,7 +32,7 @@ import (
 // TryReadiness is for requorum's own commands.
 func TryReadiness(ctx context.Context, o Options, lacksLogin bool, r *diagnosis.Readiness) {
 	o.setDefaults()
-	o.Members, o.ReplaceHealthy, o.Sandbox = limitHosts(o.Members), o.Cluster, len(o.Members) == 0
+	o.Members, o.Sandbox = limitHosts(o.Members), len(o.Members) == 0
 	o.APIServers = limitHosts(o.APIServers)
 	for begun := time.Now(); ; {
 		s := &readinessTrial{result: r, lacksLogin: lacksLogin, canWait: time.Since(begun) < baseBackupTime &&
@@ -50,7 +50,7 @@ const baseBackupTime = 30 * time.Second
 
 // begin runs the trial with a new planner.
 func (s *readinessTrial) begin(ctx context.Context, o Options) {
-	run := (&Restorer{Options: o}).begin()
+	run := (&Restorer{Options: o}).begin(intent{ReplaceHealthy: o.Cluster})
 	run.rehearsal, run.triesReadiness, s.planner = catalog.NewID(catalog.KindRun), true, run.planner
 	defer run.spool.closeProbe()
 	plan, err := s.newPlan(PlanRestore)

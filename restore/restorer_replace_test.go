@@ -213,7 +213,7 @@ func TestReplacementLooksAgain(t *testing.T) {
 	m := b.Followers(t)[0]
 	id := m.ID(t)
 	m.Kill(t)
-	_, err := b.restorer(nil, func(o *restore.Options) {
+	_, err := b.restorer(nil, func(o *options) {
 		o.Confirm = func(context.Context, restore.Plan) (bool, error) {
 			m.Start(t)
 			b.WaitHealthy(t)

@@ -97,8 +97,8 @@ func (r *restoration) restore(ctx context.Context) (Report, error) {
 func (r *restoration) planRestore(ctx context.Context, outdated *outdatedRun) (Plan, *preparedFile, error) {
 	if outdated != nil && outdated.installed { // the freshest source continues the one that was asked for
 		o := *r.Options
-		o.At, o.From, o.Elsewhere = "", "", nil
-		r.Options = &o
+		o.Elsewhere = nil
+		r.Options, r.At, r.From = &o, "", ""
 	}
 	plan, err := r.planner.newPlan(PlanRestore)
 	if err != nil {

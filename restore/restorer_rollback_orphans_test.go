@@ -48,7 +48,7 @@ func TestLeftBy(t *testing.T) {
 
 // What is printed to be typed after a member was retired is the plain command: the others were left alone, not out.
 func TestNextOfRetirement(t *testing.T) {
-	r := newRestoration(&Options{Cluster: "dcs", Command: "requorum", Without: []string{"a", "b"}})
+	r := newRestoration(&Options{Cluster: "dcs", Command: "requorum"}, intent{Without: []string{"a", "b"}})
 	x := &execution{parts: r.parts, plan: &Plan{Kind: PlanRestore, Steps: []Step{{Kind: StepStop}, {Kind: StepRevert},
 		{Kind: StepDiscard}, {Kind: StepEnd}}}}
 	got := x.plan.kind().next(x.reporter(), true)

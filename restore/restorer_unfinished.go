@@ -173,7 +173,7 @@ func (r *restoration) keepsPoint(u *outdatedRun) bool {
 }
 
 // moves reports whether the same request means another state later.
-func (q Request) moves(asked time.Time) bool {
+func (q SavedRequest) moves(asked time.Time) bool {
 	return strings.HasPrefix(q.At, BeforeKey) || history.IsRelative(q.At, asked)
 }
 

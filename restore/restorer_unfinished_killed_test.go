@@ -121,12 +121,12 @@ func TestLostAgainAfterTheStart(t *testing.T) {
 		b.backup()
 		b.Kill(t)
 		b.Wipe(t)
-		if _, err := b.restorer(nil, func(o *restore.Options) { o.DiscardWrites = true }).Rollback(t.Context(),
+		if _, err := b.restorer(nil, func(o *options) { o.DiscardWrites = true }).Rollback(t.Context(),
 			""); !errors.Is(err, restore.ErrNothingToRestore) || !strings.Contains(err.Error(),
 			"requorum restore dcs") {
 			t.Errorf("rollback to nothing: %v", err)
 		}
-		report := b.run(b.first, func(o *restore.Options) { o.At = at })
+		report := b.run(b.first, func(o *options) { o.At = at })
 		if !strings.Contains(strings.Join(report.Notes, "\n"), "It is ended, and the restore is planned anew") {
 			t.Errorf("its notes are %q", report.Notes)
 		}
@@ -149,7 +149,7 @@ func TestLeftOutAndLost(t *testing.T) {
 	b.WaitHealthy(t)
 	b.Kill(t)
 	b.Wipe(t)
-	without := func(o *restore.Options) { o.Without, o.Fenced = []string{"etcd2"}, []string{"etcd2"} }
+	without := func(o *options) { o.Without, o.Fenced = []string{"etcd2"}, []string{"etcd2"} }
 	if _, err := b.restorer(nil, without).Run(t.Context()); !errors.Is(err, restore.ErrPartly) {
 		t.Fatalf("restore without etcd2: %v", err)
 	}
@@ -273,7 +273,7 @@ func TestKilledRollback(t *testing.T) {
 }
 
 // first has a restore take the first backup of its cluster, which opens a line of its own.
-func (b *bed) first(o *restore.Options) {
+func (b *bed) first(o *options) {
 	o.Backup = func(context.Context, string) (string, error) { return b.backup().ID, nil }
 }
 
@@ -379,7 +379,7 @@ func (b *bed) forbid(t *testing.T) {
 // before.
 func (b *bed) declined(t *testing.T) {
 	t.Helper()
-	r := b.restorer(nil, overHealthy, func(o *restore.Options) {
+	r := b.restorer(nil, overHealthy, func(o *options) {
 		o.DiscardWrites = true
 		o.Confirm = func(context.Context, restore.Plan) (bool, error) { return false, nil }
 	})

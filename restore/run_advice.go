@@ -121,7 +121,7 @@ func (x reporter) offerAdding(names []string) error {
 		next = &message.Choice{Command: x.command("replace-member", name), Then: next}
 	}
 	step := "install etcd on new machines, leave it stopped, and list them in members"
-	if slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(x.AgentOptions.Gone, name) }) {
+	if slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(x.Gone, name) }) {
 		step = "bring each machine back, or put a new one into the configuration"
 	}
 	err := fmt.Errorf("%w: %s left out", ErrPartly, strings.Join(names, ", "))

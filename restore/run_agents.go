@@ -76,7 +76,7 @@ func (x *execution) askAgents(ctx context.Context) error {
 	}
 	defer func() { _ = c.Close() }() // only reads and confirmed writes
 	done := agents.Restored{Revision: x.plan.Prepared.Revision, Leases: map[int64]bool{},
-		HealthyAt: x.healthyAt, Live: c, Later: x.later, PatroniNodes: x.AgentOptions.PatroniNodes,
+		HealthyAt: x.healthyAt, Live: c, Later: x.later, PatroniNodes: x.PatroniNodes,
 		KeysInDoubt: x.plan.Source.KeysInDoubt, Confirmed: x.confirmed}
 	for _, id := range x.plan.Prepared.Leases {
 		done.Leases[id] = true

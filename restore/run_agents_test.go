@@ -35,7 +35,7 @@ func TestRestoredUsers(t *testing.T) {
 	b.backup()
 	want := unleased(b.rows())
 	b.Options.Connect = connect(tlsConfig, "root", "of another day")
-	fromStore := func(o *restore.Options) { o.From = "store" }
+	fromStore := func(o *options) { o.From = "store" }
 	if _, err := b.restorer(nil, fromStore).Run(t.Context()); !errors.As(err, new(restore.Refusal)) ||
 		!strings.Contains(err.Error(), "is healthy") {
 		t.Fatalf("a cluster that serves, but does not know the password: %v", err)
@@ -107,8 +107,8 @@ func TestAgentsVerdicts(t *testing.T) {
 	b.Kill(t)
 	b.Wipe(t)
 
-	deadline := func(d time.Duration) func(*restore.Options) {
-		return func(o *restore.Options) { o.AgentDeadline = d }
+	deadline := func(d time.Duration) func(*options) {
+		return func(o *options) { o.AgentDeadline = d }
 	}
 	report, err := b.restorer(nil, deadline(3*time.Second)).Run(t.Context())
 	if !errors.Is(err, restore.ErrAgents) || len(report.Agents) != 1 || report.Agents[0].OK || report.OK ||
@@ -124,7 +124,7 @@ func TestAgentsVerdicts(t *testing.T) {
 	defer cancel()
 	var backedUp, said string
 	var served bool
-	r := b.restorer(nil, overHealthy, deadline(5*time.Minute), func(o *restore.Options) {
+	r := b.restorer(nil, overHealthy, deadline(5*time.Minute), func(o *options) {
 		o.Backup = func(_ context.Context, run string) (string, error) {
 			backedUp = run
 			if !strings.Contains(said, "etcd and all agents are back") {
@@ -213,7 +213,7 @@ func TestChoiceIsAsked(t *testing.T) {
 		refusals[0].Flag != "--at "+full.ID+" or --at "+empty.ID {
 		t.Fatalf("restore of a backup with few keys: %v", err)
 	}
-	plan, err := b.restorer(nil, func(o *restore.Options) { o.At = full.ID }).Plan(t.Context())
+	plan, err := b.restorer(nil, func(o *options) { o.At = full.ID }).Plan(t.Context())
 	if err != nil || plan.Source.ID != full.ID || plan.Prepared == nil || len(plan.Kept) == 0 {
 		t.Fatalf("plan of a named backup: %v, %+v", err, plan)
 	}
@@ -253,7 +253,7 @@ func TestNothingToRestore(t *testing.T) {
 	if !errors.Is(err, restore.ErrNothingToRestore) {
 		t.Errorf("rollback of nothing: %v", err)
 	}
-	_, err = b.restorer(nil, func(o *restore.Options) { o.From = "file:" + t.TempDir() + "/missing.db" }).
+	_, err = b.restorer(nil, func(o *options) { o.From = "file:" + t.TempDir() + "/missing.db" }).
 		Run(t.Context())
 	if !errors.Is(err, restore.ErrNothingToRestore) || !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("restore from a missing file: %v", err)

@@ -43,7 +43,7 @@ func TestWhenLeasesAreFreed(t *testing.T) {
 		{"a copy of another cluster", func(x *execution) { x.plan.Elsewhere = "prod" }, false},
 	} {
 		freer := &recordingFreer{}
-		r := newRestoration(&Options{Agents: []agents.Configured{{Agent: freer}},
+		r := restorationOf(&Options{Agents: []agents.Configured{{Agent: freer}},
 			Members: []hostapi.Placed{{Name: "cp1", ClientURL: "http://127.0.0.1:1", On: haltedHost{}}},
 			Connect: func(urls []string) (*etcd.Client, error) { return etcd.Dial(etcd.Options{Endpoints: urls}) }})
 		x := &execution{parts: r.parts, plan: &Plan{Prepared: &Prepared{}, Steps: []Step{{Kind: StepAgents}}}}

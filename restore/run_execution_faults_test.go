@@ -101,7 +101,7 @@ func TestPreparedDatabaseCannotBeSynced(t *testing.T) {
 	b.backup()
 	want := unleased(b.rows())
 	var prepared string
-	_, err := b.restorer(nil, overHealthy, func(o *restore.Options) {
+	_, err := b.restorer(nil, overHealthy, func(o *options) {
 		o.Confirm = func(_ context.Context, plan restore.Plan) (bool, error) {
 			prepared = filepath.Join(b.setup.Spool, "restore-"+plan.Run+".db")
 			return true, errors.Join(os.Remove(prepared), os.Symlink(os.DevNull, prepared)) // its sync fails
@@ -312,7 +312,7 @@ func TestRollbackAfterClientsWrote(t *testing.T) {
 				written-1)) {
 		t.Fatalf("rollback over writes: %v", err)
 	}
-	report, err := b.restorer(nil, func(o *restore.Options) { o.DiscardWrites = true }).Rollback(t.Context(), "")
+	report, err := b.restorer(nil, func(o *options) { o.DiscardWrites = true }).Rollback(t.Context(), "")
 	if err != nil {
 		t.Fatalf("rollback: %v", err)
 	}
@@ -331,7 +331,7 @@ func TestRollbackAfterClientsWrote(t *testing.T) {
 	// The same again changes nothing, whether the run is named or not. What was discarded comes back only when the
 	// rollback itself is named.
 	for _, run := range []string{"", restored.Run} {
-		_, err := b.restorer(nil, func(o *restore.Options) { o.DiscardWrites = true }).Rollback(t.Context(), run)
+		_, err := b.restorer(nil, func(o *options) { o.DiscardWrites = true }).Rollback(t.Context(), run)
 		if !errors.Is(err, restore.ErrNothingToRollBack) || !strings.Contains(err.Error(),
 			restored.Run+" has been rolled back already") || !strings.Contains(err.Error(),
 			"requorum rollback dcs "+report.Run) {
@@ -402,7 +402,7 @@ func TestHealthyIsRefused(t *testing.T) {
 	}
 
 	// Left out, two of three members cannot be proven stopped.
-	_, err = b.restorer(nil, overHealthy, func(o *restore.Options) {
+	_, err = b.restorer(nil, overHealthy, func(o *options) {
 		o.Without = []string{"etcd2", "etcd3"}
 	}).Run(t.Context())
 	refusals, _ = agents.SplitRefusals(err)

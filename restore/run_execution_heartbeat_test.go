@@ -28,7 +28,7 @@ func TestBeat(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithCancelCause(t.Context())
-				x := &execution{parts: newRestoration(&Options{Members: []hostapi.Placed{{On: beaten{lock: c.lock}}}}).parts,
+				x := &execution{parts: restorationOf(&Options{Members: []hostapi.Placed{{On: beaten{lock: c.lock}}}}).parts,
 					plan: &Plan{}}
 				ended := make(chan struct{})
 				go func() {

@@ -16,7 +16,7 @@ func TestProofCountsKeys(t *testing.T) {
 	b.fill(3)
 	b.backup()
 	killAll(t, b.Members())
-	report, err := b.restorer(nil, func(o *restore.Options) {
+	report, err := b.restorer(nil, func(o *options) {
 		o.Confirm = func(_ context.Context, plan restore.Plan) (bool, error) {
 			plan.Prepared.Keys++ // as if the preparation had lost a key
 			return true, nil

@@ -99,7 +99,7 @@ func TestProofGoesOn(t *testing.T) {
 		{"never a leader", []error{noLeader}, etcd.ErrNoLeader, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			x := &execution{parts: newRestoration(&Options{HealthDeadline: time.Minute,
+			x := &execution{parts: restorationOf(&Options{HealthDeadline: time.Minute,
 				Log: slog.New(slog.DiscardHandler)}).parts}
 			begun, attempts := time.Now(), 0
 			err := (prover{x}).retryProof(t.Context(), func() error {
@@ -115,7 +115,7 @@ func TestProofGoesOn(t *testing.T) {
 		})
 	}
 	ctx, cancel := context.WithCancelCause(t.Context())
-	x := &execution{parts: newRestoration(&Options{HealthDeadline: time.Hour,
+	x := &execution{parts: restorationOf(&Options{HealthDeadline: time.Hour,
 		Log: slog.New(slog.DiscardHandler)}).parts}
 	stopped := errors.New("stopped by interrupt")
 	if err := (prover{x}).retryProof(ctx, func() error { cancel(stopped); return noLeader }); !errors.Is(err, stopped) {

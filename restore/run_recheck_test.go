@@ -94,7 +94,7 @@ func TestPreparedAgainWithOtherContents(t *testing.T) {
 			if point == stopAt {
 				cancel()
 			}
-		}, overHealthy, func(o *restore.Options) { o.From = "file:" + path }).Run(ctx)
+		}, overHealthy, func(o *options) { o.From = "file:" + path }).Run(ctx)
 		return err
 	}
 	if err := run(files[0], "done:exchange"); !errors.Is(err, context.Canceled) {
@@ -118,7 +118,7 @@ func TestHostsAreCheckedAgain(t *testing.T) {
 	b.fill(3)
 	b.backup()
 	killAll(t, b.Members())
-	_, err := b.restorer(nil, func(o *restore.Options) {
+	_, err := b.restorer(nil, func(o *options) {
 		o.Confirm = func(context.Context, restore.Plan) (bool, error) {
 			l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", b.Members()[0].Addr())
 			if err == nil {
@@ -155,7 +155,7 @@ func TestSettingsChangeAfterThePlan(t *testing.T) {
 			if at == "done:stage" {
 				etcdtest.Put(t, b.Client(t), key, "later")
 			}
-		}, overHealthy, func(o *restore.Options) {
+		}, overHealthy, func(o *options) {
 			o.Agents = []agents.Configured{{Name: "app", Agent: agent}}
 		}).Run(t.Context())
 		b.WaitHealthy(t)
@@ -198,7 +198,7 @@ func TestAgentsHaveSeenEtcd(t *testing.T) {
 	}
 	for _, later := range []agents.Baseline{{Served: true}, {Outdated: true}} {
 		agent := witness{seeder{general, map[string][]byte{"/app/config": []byte("planned")}}, later}
-		_, err = b.restorer(nil, func(o *restore.Options) {
+		_, err = b.restorer(nil, func(o *options) {
 			o.Agents = []agents.Configured{{Name: "app", Agent: agent}}
 		}).Run(t.Context())
 		if !errors.As(err, new(agents.Refusal)) || !strings.Contains(err.Error(), "may have changed unseen") {
@@ -231,7 +231,7 @@ func TestSettingsMayChangeUnseen(t *testing.T) {
 						t.Error("the disk is not spoiled")
 					}
 				}
-			}, overHealthy, func(o *restore.Options) {
+			}, overHealthy, func(o *options) {
 				o.Agents = []agents.Configured{{Name: "app", Agent: agent}}
 			}).Run(t.Context())
 			if err == nil || !strings.Contains(err.Error(), "may have changed unseen") {
@@ -249,7 +249,7 @@ func (h holding) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edit, err
 	return append(edits, agents.Edit{Key: "/app/config", Value: []byte("held"), Reason: "a hold"}), err
 }
 
-func (b *bed) withHold(o *restore.Options) {
+func (b *bed) withHold(o *options) {
 	general, err := leased.New(leased.Options{Prefix: "/app/"})
 	if err != nil {
 		b.t.Fatal(err)
@@ -259,7 +259,7 @@ func (b *bed) withHold(o *restore.Options) {
 }
 
 // interruptAt runs a restore with an agent that opens held, and cancels it at a point.
-func (b *bed) interruptAt(point string, change ...func(*restore.Options)) (again []func(*restore.Options)) {
+func (b *bed) interruptAt(point string, change ...func(*options)) (again []func(*options)) {
 	b.t.Helper()
 	again = append(change, b.withHold)
 	ctx, cancel := context.WithCancel(b.t.Context())
@@ -296,7 +296,7 @@ func TestStoppedAfterTheRelease(t *testing.T) {
 	b := newBed(t, etcdtest.Options{Members: 1})
 	b.fill(3)
 	id := b.backup().ID
-	again := b.interruptAt("done:agents", overHealthy, func(o *restore.Options) { o.At = id })
+	again := b.interruptAt("done:agents", overHealthy, func(o *options) { o.At = id })
 	etcdtest.Put(t, b.Client(t), "/app/config", "released")
 	etcdtest.Put(t, b.Client(t), "/later", "kept")
 	b.Kill(t)

@@ -13,7 +13,7 @@ func TestAttemptsCount(t *testing.T) {
 	begun := time.Date(2026, 11, 22, 5, 0, 0, 0, time.UTC)
 	plan := &Plan{Started: begun, Steps: []Step{{Kind: StepStage, Begun: begun, Done: begun.Add(2 * time.Second),
 		Seconds: 2}, {Kind: StepProve, Begun: begun.Add(2 * time.Second), Seconds: 3}}}
-	x := &execution{parts: newRestoration(&Options{Now: time.Now}).parts, plan: plan, resumed: true,
+	x := &execution{parts: restorationOf(&Options{Now: time.Now}).parts, plan: plan, resumed: true,
 		begun: begun.Add(time.Minute), before: plan.seconds(), healthyAt: begun.Add(time.Minute + 4*time.Second)}
 	r := x.reporter().report(nil)
 	if r.Waiting.Away != 55 || r.HealthySeconds != 9 || r.Waiting.String() != "; not counted: 55.0 s between attempts" {
@@ -23,7 +23,7 @@ func TestAttemptsCount(t *testing.T) {
 
 // The record of a run is written before it ends: it must hold what the run left out already.
 func TestReportNamesWhatIsLeftOut(t *testing.T) {
-	x := &execution{parts: newRestoration(&Options{Now: time.Now, Cluster: "dcs"}).parts, plan: &Plan{Kind: PlanRestore,
+	x := &execution{parts: restorationOf(&Options{Now: time.Now, Cluster: "dcs"}).parts, plan: &Plan{Kind: PlanRestore,
 		Without: []string{"etcd3"}}, partly: []omission{omit("no_first_backup", "no first backup")}}
 	if r := x.reporter().report(nil); len(r.Partly) != 2 || !strings.Contains(r.Partly[1], "etcd3 left out") ||
 		len(r.Notes) != 2 {

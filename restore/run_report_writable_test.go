@@ -29,7 +29,7 @@ func TestWritableSeconds(t *testing.T) {
 	} {
 		plan := &Plan{Kind: PlanRestore, Started: begun,
 			Steps: []Step{{Kind: StepStart, Done: begun.Add(10 * time.Second)}}}
-		x := &execution{parts: newRestoration(&Options{Now: time.Now, Agents: []agents.Configured{
+		x := &execution{parts: restorationOf(&Options{Now: time.Now, Agents: []agents.Configured{
 			{Name: "main", Kind: "patroni"}, {Name: "other", Kind: "patroni"}, {Name: "locks", Kind: "leased"},
 		}}).parts, plan: plan, begun: begun, healthyAt: begun.Add(20 * time.Second), verdicts: c.verdicts}
 		if c.resumed {

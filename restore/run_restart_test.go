@@ -30,7 +30,7 @@ func (h watchedHost) Apply(ctx context.Context, req hostapi.ApplyRequest) error 
 }
 
 // before returns a restorer that calls f once, before an action on the first member.
-func (b *bed) before(action hostapi.Action, f func(), change ...func(*restore.Options)) *restore.Restorer {
+func (b *bed) before(action hostapi.Action, f func(), change ...func(*options)) *restorer {
 	r := b.restorer(nil, change...)
 	r.Members[0].On = &watchedHost{r.Members[0].On, action, sync.OnceFunc(f)}
 	return r
@@ -42,14 +42,14 @@ func TestChangedSettingsStopNothing(t *testing.T) {
 	b := newBed(t, etcdtest.Options{Members: 1})
 	etcdtest.Put(t, b.fill(3), "/app/config", "planned")
 	b.backup()
-	for where, change := range map[string]func(*restore.Options){
-		"/app/config": func(o *restore.Options) {
+	for where, change := range map[string]func(*options){
+		"/app/config": func(o *options) {
 			o.Confirm = func(context.Context, restore.Plan) (bool, error) {
 				etcdtest.Put(t, b.Client(t), "/app/config", "later")
 				return true, nil
 			}
 		},
-		"app": func(o *restore.Options) {
+		"app": func(o *options) {
 			o.Agents[0].Agent = witness{o.Agents[0].Agent.(holding).seeder, agents.Baseline{Outdated: true}}
 		},
 	} {
@@ -177,7 +177,7 @@ func TestRollbackReportsAMemberThatDoesNotJoin(t *testing.T) {
 	b.backup()
 	b.interruptAt("done:stage", overHealthy)
 	b.Members()[0].Stop(t)
-	r := b.restorer(nil, b.withHold, func(o *restore.Options) { o.HealthDeadline = time.Millisecond })
+	r := b.restorer(nil, b.withHold, func(o *options) { o.HealthDeadline = time.Millisecond })
 	r.Members[0].On = &neverStarts{r.Members[0].On}
 	_, err := r.Rollback(t.Context(), "")
 	if !errors.Is(err, restore.ErrPartly) || !strings.Contains(err.Error(), "etcd1 was started, and does not serve") {
@@ -208,7 +208,7 @@ func TestRollbackWithoutHold(t *testing.T) {
 			t.Fatalf("want forbidden starts, and the flag: %v", err)
 		}
 	}
-	withoutHold := b.restorer(nil, func(o *restore.Options) { o.WithoutHold = true })
+	withoutHold := b.restorer(nil, func(o *options) { o.WithoutHold = true })
 	report, err := withoutHold.Rollback(t.Context(), "")
 	if err != nil {
 		t.Fatal(err)
@@ -238,7 +238,7 @@ func TestDryRunOfInterruptedRollback(t *testing.T) {
 	if _, err := b.before(hostapi.ActRevert, cancel).Rollback(ctx, ""); !errors.Is(err, context.Canceled) {
 		t.Fatalf("the rollback was not interrupted: %v", err)
 	}
-	_, err := b.before(hostapi.ActLock, func() { t.Error("it continues") }, func(o *restore.Options) {
+	_, err := b.before(hostapi.ActLock, func() { t.Error("it continues") }, func(o *options) {
 		o.DryRun, o.Confirm = true, func(context.Context, restore.Plan) (bool, error) { return false, nil }
 	}).Rollback(t.Context(), "")
 	if !errors.Is(err, restore.ErrDeclined) {
@@ -254,7 +254,7 @@ func TestPutBackNamesThePoint(t *testing.T) {
 	etcdtest.Put(t, b.Client(t), "/app/config", "wrong")
 	b.backup()
 	var want string
-	_, err := b.restorer(nil, overHealthy, b.withHold, func(o *restore.Options) {
+	_, err := b.restorer(nil, overHealthy, b.withHold, func(o *options) {
 		o.At = restore.BeforeKey + "/app/config"
 		o.Confirm = func(_ context.Context, p restore.Plan) (bool, error) {
 			want = fmt.Sprintf("--at %d", p.Source.Revision)

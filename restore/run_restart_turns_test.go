@@ -41,7 +41,7 @@ func TestOldStaticPodsReturnInTurn(t *testing.T) {
 		r.Members = append(r.Members, hostapi.Placed{Name: name, Service: hostapi.Service{StaticPod: "etcd.yaml"}, On: hosts})
 	}
 	plan := &Plan{Disks: map[string]hostapi.RaftLog{"a": {Index: 1}, "b": {Index: 3}, "c": {Index: 2}}}
-	x := &execution{parts: r.begin().parts, plan: plan}
+	x := &execution{parts: r.begin(intent{}).parts, plan: plan}
 	if err := x.restarter().allowAgain(t.Context()); err != nil || !slices.Equal(hosts.started, []string{"b", "c", "a"}) {
 		t.Errorf("want the best log first, got %v: %v", hosts.started, err)
 	}

@@ -61,7 +61,7 @@ func TestDescribeStage(t *testing.T) {
 	if does, expects := DescribeStage("unknown"); does != "" || expects != "" {
 		t.Errorf("an unknown stage: %q, %q", does, expects)
 	}
-	r := newRestoration(&Options{Members: []hostapi.Placed{{}, {}}})
+	r := restorationOf(&Options{Members: []hostapi.Placed{{}, {}}})
 	if !slices.ContainsFunc(r.planSteps(&restoreRun),
 		func(s Step) bool { return s.Does == "build new data dirs beside the old ones, 2 in all" }) {
 		t.Error("a plan does not say how many data dirs are built")

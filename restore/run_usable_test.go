@@ -43,7 +43,7 @@ func TestAPISeconds(t *testing.T) {
 	begun := time.Date(2026, 11, 22, 5, 0, 0, 0, time.UTC)
 	plan := &Plan{Kind: PlanRestore, Started: begun, Steps: []Step{{Kind: StepStart, Done: begun.Add(time.Second)}}}
 	options := &Options{Now: time.Now, Agents: []agents.Configured{{Name: "locks", Kind: "leased"}}}
-	x := &execution{parts: newRestoration(options).parts, plan: plan, begun: begun,
+	x := &execution{parts: restorationOf(options).parts, plan: plan, begun: begun,
 		healthyAt: begun.Add(20 * time.Second), verdicts: []agents.Verdict{{Name: "locks"}, {APISeconds: new(3.0)}}}
 	if got := x.reporter().report(nil).APISeconds; got == nil || *got != 23 {
 		t.Errorf("got %v, want 23", got)

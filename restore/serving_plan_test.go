@@ -19,7 +19,7 @@ func TestPlanForServingClusterNamesLaterWrites(t *testing.T) {
 	b.backup()
 
 	var written time.Time
-	report := b.run(overHealthy, func(o *restore.Options) {
+	report := b.run(overHealthy, func(o *options) {
 		o.Confirm = func(_ context.Context, p restore.Plan) (bool, error) {
 			if e := p.Effect; !e.IsEmpty() || !e.UntilStop || e.AfterPlan != "" {
 				t.Errorf("the effect of the plan: %+v", e)

@@ -7,14 +7,12 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
-	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/restore/hostapi"
@@ -22,40 +20,32 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// Options describe what to restore, where, and with which functions. Fields that are not marked as needed have a
-// sensible zero value. A run does not change them.
+// Options are what all operations on one cluster share: the cluster, its clients, and the means to reach them. What the
+// operator asks for is in the request of each operation. Fields that are not marked as needed have a sensible zero
+// value.
 type Options struct {
 	Cluster string           // needed
-	Members []hostapi.Placed // needed: every configured member, also those in Without
+	Members []hostapi.Placed // needed: every configured member, also those that a request leaves out
+	// APIServers are the machines of the control plane, if these are not just the hosts of the members. A machine
+	// without a member has only a name and a host.
+	APIServers     []hostapi.Placed
+	TargetVersion  string        // of the servers; empty: asked on the hosts, else the manifest's
+	HealthDeadline time.Duration // for all members to be healthy, from the start; default 2 minutes
+	// Elsewhere, if set, is another cluster, of which this one becomes a copy.
+	Elsewhere *Elsewhere
+	// Sandbox means that the members exist only for this run. The cluster of the backups continues, and is neither
+	// asked nor replaced.
+	Sandbox bool
 
-	// The operator's answers; each is the flag of the same name. At can also be [BeforeKey] and a key.
-	At, From       string
-	Without        []string // members left out
-	Fenced         []string // members that are surely powered off
-	ReplaceHealthy string   // the cluster's name; set after [New] to a member's for [Restorer.ReplaceMember]
-	OtherCluster   bool     // another cluster's data may be installed
-	SetPassword    bool     // the user of Credentials gets its password in the restored cluster
-	DiscardBackups bool     // with FromEmpty: backups that exist and cannot be read are given up
-	DiscardWrites  bool     // a rollback may give up what clients wrote since, and Prune what no backup has
-	WithoutHold    bool     // a rollback may open etcd on the old data dirs, which hold no agents
-	PruneUnproven  bool     // Prune may remove what runs kept that did not end well
-	Resume         bool     // there must be an unfinished run to resume
-	TakeOver       string   // the run whose dead owner's locks may be taken
-	TargetVersion  string   // of the servers; empty: asked on the hosts, else the manifest's
-	Agents         []agents.Configured
-	AgentOptions   agents.Options // Baselines are filled in here
-	AgentDeadline  time.Duration  // for their verdicts, from etcd healthy; default 2 minutes
-	HealthDeadline time.Duration  // for all members to be healthy, from the start; default 2 minutes
-
-	// DryRun makes every operation change nothing. A run gives its plan to Confirm, if that is set, and ends with
-	// [ErrDeclined] whatever the answer is. [Restorer.Prune] returns what it would remove.
-	DryRun bool
-
-	// Commands run when the restored etcd is healthy, except in a sandbox and in a copy.
-	Commands agents.Commands
-
+	Agents        []agents.Configured
+	AgentDeadline time.Duration // for their verdicts, from etcd healthy; default 2 minutes
 	// Finder, if set, finds further agents in the data.
 	Finder agentFinder
+	// Commands run when the restored etcd is healthy, except in a sandbox and in a copy.
+	Commands agents.Commands
+	// KeepPrefixes and PatroniNodes are as in [agents.Options].
+	KeepPrefixes []string
+	PatroniNodes func(ctx context.Context, machine string) ([]agents.PatroniNode, error)
 
 	Owner      hostapi.Owner // needed: this process, as the owner of locks
 	Repository Repository    // needed
@@ -73,32 +63,6 @@ type Options struct {
 	// Backup takes the first backup of the new line for a run, and returns its id. With an error too, not every store has
 	// it. nil means no backup.
 	Backup func(ctx context.Context, run string) (id string, err error)
-	// Save stores a checked database as a saved import, and returns it. [Restorer.Prune] calls it for old data dirs that
-	// no backup has. Without Save, it refuses to remove these.
-	Save func(ctx context.Context, db *os.File, reason string) (catalog.Snapshot, error)
-	// Unproven returns what an ended run did not prove and no one has acknowledged, or "". [Restorer.Prune] calls it.
-	// It can be nil.
-	Unproven func(ctx context.Context, run string) (string, error)
-	// Askable returns an error if Confirm cannot ask, such as without a terminal. The plan has only its kind and
-	// members yet: it is called before anything is fetched. nil means that Confirm can ask.
-	Askable func(plan Plan) error
-	// CheckPlan gets each new plan before anything is asked or changed. Its error ends the run. It can be nil.
-	CheckPlan func(ctx context.Context, plan Plan) error
-	// Confirm shows the plan and asks whether to execute it. A yes also gives up the Unreported of the plan's Gate.
-	// nil executes the plan, and gives nothing up.
-	Confirm func(ctx context.Context, plan Plan) (bool, error)
-
-	// APIServers are the machines of the control plane, if these are not just the hosts of the members. A machine
-	// without a member has only a name and a host.
-	APIServers []hostapi.Placed
-	// ControlPlane allows hosts whose certificates and keys do not fit a state of Kubernetes.
-	ControlPlane kube.HostFlags
-
-	// Elsewhere, if set, is another cluster, of which this one becomes a copy.
-	Elsewhere *Elsewhere
-	// Sandbox means that the members exist only for this run. The cluster of the backups continues, and is neither
-	// asked nor replaced.
-	Sandbox bool
 
 	SpoolDir string // needed: databases pass through it in plain text
 	// Needed: how this program is called for this cluster's configuration, for the commands that messages name:
@@ -194,15 +158,6 @@ func (o *Options) complete() error {
 			o.Cluster))
 	}
 	errs = append(errs, o.checkMembers())
-	for _, name := range o.Without {
-		if !slices.ContainsFunc(o.Members, func(m hostapi.Placed) bool { return m.Name == name }) {
-			errs = append(errs, fmt.Errorf("--without %s: cluster %s has no such member", name, o.Cluster))
-		}
-	}
-	if o.ReplaceHealthy != "" && o.ReplaceHealthy != o.Cluster {
-		errs = append(errs, fmt.Errorf("--replace-healthy %s: the cluster to restore is %s",
-			o.ReplaceHealthy, o.Cluster))
-	}
 	return errors.Join(errs...)
 }
 
@@ -217,24 +172,6 @@ type Elsewhere struct {
 	// not known.
 	Members func() ([]hostapi.Placed, error)
 	Flags   []string // the words that name the new cluster on the command line
-}
-
-// FromEmpty is the value of Options.From for a new, empty cluster: nothing is restored, and the agents' programs write
-// their keys again. It is refused as long as anything of the old cluster can be read.
-const FromEmpty = "empty"
-
-// BeforeKey begins an [Options.At] that names a key. It means the state before the last change of this key.
-const BeforeKey = "before:"
-
-// Answers are the operator's answers to refusals. A resumed run takes them from its plan.
-type Answers struct {
-	Fenced           []string `json:"fenced,omitempty"`
-	KeepLeased       []string `json:"keep_leased,omitempty"`
-	DropLeased       []string `json:"drop_leased,omitempty"`
-	PatroniSync      string   `json:"patroni_sync,omitempty"`
-	OpenPaused       bool     `json:"open_paused,omitempty"`
-	AcceptUnverified []string `json:"accept_unverified,omitempty"`
-	SetPassword      bool     `json:"set_password,omitempty"`
 }
 
 // An agentFinder finds agents that need no configuration.

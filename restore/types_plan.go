@@ -41,9 +41,9 @@ type Plan struct {
 	Of      string   `json:"of,omitempty"` // with a rollback: the run it undoes
 	Cluster string   `json:"cluster"`
 	// Elsewhere is the cluster whose backups are restored under Cluster's name; empty if that is its own.
-	Elsewhere string    `json:"elsewhere,omitempty"`
-	Started   time.Time `json:"started"`
-	Request   Request   `json:"request"`
+	Elsewhere string       `json:"elsewhere,omitempty"`
+	Started   time.Time    `json:"started"`
+	Request   SavedRequest `json:"request"`
 
 	Source  Source           `json:"source"`
 	Members []hostapi.Member `json:"members"`           // that the new cluster is made of
@@ -115,8 +115,8 @@ func (p *Plan) memberNames() (names []string) {
 	return names
 }
 
-// A Request is what the operator asked for. To resume the run, the same source must be asked for.
-type Request struct {
+// A SavedRequest is what the operator asked for. To resume the run, the same source must be asked for.
+type SavedRequest struct {
 	At      string  `json:"at,omitempty"`
 	From    string  `json:"from,omitempty"`
 	Answers Answers `json:"answers,omitzero"`

@@ -22,7 +22,7 @@ type PruneRequest struct {
 
 // Prune removes the old data dirs that runs have kept, and returns them, as [restore.Restorer.Prune] does.
 func Prune(ctx context.Context, c *cluster.Cluster, r PruneRequest) ([]restore.Kept, error) {
-	restorer, err := c.Restorer(ctx, cluster.RestoreRequest{DiscardWrites: r.DiscardWrites})
+	restorer, err := c.Restorer(ctx, cluster.RestoreRequest{})
 	if err != nil {
 		return nil, err
 	}
@@ -35,13 +35,14 @@ func Prune(ctx context.Context, c *cluster.Cluster, r PruneRequest) ([]restore.K
 			ClientURLs: []string{string(m.ClientURL)}})
 	}
 
-	restorer.PruneUnproven, restorer.Save = r.Unproven, backup.StoreSafetyCopyWith(o)
-	restorer.Unproven = func(ctx context.Context, run string) (string, error) {
+	q := restore.PruneRequest{Run: r.Run, DryRun: r.Plan, DiscardWrites: r.DiscardWrites, PruneUnproven: r.Unproven,
+		Save: backup.StoreSafetyCopyWith(o)}
+	q.Unproven = func(ctx context.Context, run string) (string, error) {
 		repo, err := c.Repository(ctx)
 		if err != nil {
 			return "", err
 		}
 		return check.Unacknowledged(ctx, repo, run), nil
 	}
-	return restorer.Prune(ctx, r.Run, r.Plan)
+	return restorer.Prune(ctx, q)
 }

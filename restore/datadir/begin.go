@@ -22,6 +22,7 @@ var ErrNeedsDecision = errors.New("the cluster has several members, or Patroni")
 // Options are what [Begin] and [Finish] have in common.
 type Options struct {
 	restore.Options
+	restore.Request
 	// Endpoints are the client URLs that the caller knows. They can be empty.
 	Endpoints []string
 	// IsConfigured means that a configuration names the endpoints, and no flag.
@@ -34,8 +35,8 @@ type Options struct {
 func (o Options) asCopy(name string) Options {
 	o.Elsewhere = &restore.Elsewhere{Cluster: o.Cluster, Repository: o.Repository}
 	o.Cluster, o.Endpoints, o.Agents, o.Finder = name, nil, nil, nil
-	o.IsConfigured, o.AgentOptions.Elsewhere = false, true
-	o.AgentOptions.PatroniSync = cmp.Or(o.AgentOptions.PatroniSync, agents.PatroniSyncKeep)
+	o.IsConfigured = false
+	o.PatroniSync = cmp.Or(o.PatroniSync, agents.PatroniSyncKeep)
 	return o
 }
 
@@ -78,7 +79,7 @@ func Begin(ctx context.Context, o Options, r Request) (Result, error) {
 	if o.Agents, err = possibleClients().addTo(o.Agents, nil); err != nil {
 		return Result{}, err
 	}
-	plan, err := restore.PlanHostless(ctx, o.Options, c)
+	plan, err := restore.PlanHostless(ctx, o.Options, o.Request, c)
 	if c.result.DataDir == "" {
 		c.result.Plan = plan
 	}

@@ -64,7 +64,7 @@ func Finish(ctx context.Context, o Options, d Decision) (_ restore.Report, err e
 		return restore.Report{}, err
 	}
 	o.AgentDeadline = cmp.Or(o.AgentDeadline, clientDeadline)
-	return restore.ProveHostless(ctx, o.Options, d.Plan)
+	return restore.ProveHostless(ctx, o.Options, o.Request, d.Plan)
 }
 
 // A search finds the client URLs of the restored members. It knows each member by its id.

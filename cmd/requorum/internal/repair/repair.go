@@ -167,7 +167,7 @@ func (r *repairRun) gather(ctx context.Context, known repair.Known) (_ diagnosis
 		}
 	}
 	if r.Cluster.Restorable() {
-		target.Restorer = func(ctx context.Context) (*restore.Restorer, error) { return r.Cluster.Diagnoser(ctx, known.Gone) }
+		target.Restorer, target.Gone = r.Cluster.Diagnoser, known.Gone
 	}
 	if r.Checked, err = check.Run(ctx, target, 0); err == nil {
 		r.reportStarts(ctx)

@@ -154,7 +154,7 @@ func RunDemoRestore(ctx context.Context, a *cli.App, c *cluster.Cluster) (restor
 	if err != nil {
 		return restore.Report{}, err
 	}
-	report, err := r.Run(ctx)
+	report, err := r.Run(ctx, restore.Request{})
 	a.Reporter.Close()
 	if report.Run != "" {
 		t.showReport(c.Settings.Name, report)
