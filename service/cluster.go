@@ -9,13 +9,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/config"
@@ -23,44 +21,15 @@ import (
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/repair/defrag"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// A Cluster is a configured cluster with the functions that reach it and its stores.
-type Cluster struct {
-	Config     *config.Cluster
-	Check      check.Target // also for watching
-	Repository *repository.Repository
-	Spool      backup.Spool
-
-	// Agents returns the configured agents, and those for programs that are not configured.
-	Agents func() ([]agents.Configured, error)
-	// Observed receives each observation of the cluster that the service accepts.
-	Observed func(diagnosis.Survey)
-	// Take takes a backup under the id of a run, unless a restore holds the cluster.
-	Take func(ctx context.Context, log *slog.Logger, run string) (backup.Result, error)
-	// Guard is asked before each backup and each expiry, and can be nil. A refusal prevents both. Any other error
-	// prevents only the expiry, because one store that fails must not stop the backups to another.
-	Guard func(context.Context) error
-	// Expire applies the retention under the id of a run.
-	Expire func(ctx context.Context, log *slog.Logger, run string) (backup.Expiry, error)
-	// Verify verifies one backup, as far as the keys allow.
-	Verify func(context.Context, *slog.Logger, *repository.Repository, catalog.Snapshot) (backup.Verification, error)
-	// Defrag is [defrag.RunScheduled].
-	Defrag func(context.Context, *slog.Logger, *repository.Repository) (defrag.Report, error)
-	// Drill rehearses a restore.
-	Drill Work
-	// LastDrill is [clusterJobs.Drilled].
-	LastDrill func(context.Context) (*LastDrill, error)
-}
-
 // clusterWork makes the work of the service for one cluster.
 type clusterWork struct {
-	Cluster
-	program  Options
+	servedCluster
+	program  program
 	events   *events
 	wentBack *atomic.Bool // capture has recorded that, and the watcher does not know it yet
 
@@ -87,12 +56,12 @@ func (s *server) clusters(ctx context.Context, cfg *config.Config) ([]clusterJob
 		stores[name] = caches[name]
 	}
 	var all []clusterJobs
-	var allOpened []Cluster
+	var allOpened []servedCluster
 	for _, cl := range cfg.Sorted() {
 		opened, err := s.Open(ctx, cfg, cl, stores)
 		var c clusterJobs
 		if err == nil {
-			c, err = clusterWork{Cluster: opened, program: s.Options, events: s.events, wentBack: new(atomic.Bool),
+			c, err = clusterWork{servedCluster: opened, program: s.program, events: s.events, wentBack: new(atomic.Bool),
 				listed: make(chan *history.History, 1), histories: &histories{backups: opened.Repository},
 				caches: caches, leaderless: new(atomic.Pointer[[]message.Finding])}.serviceCluster(cfg)
 		}

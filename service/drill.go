@@ -26,8 +26,8 @@ type drillFailure struct {
 func (e drillFailure) Error() string { return e.text }
 func (e drillFailure) Unwrap() error { return e.err }
 
-// DrillWork returns the work of a scheduled drill.
-func DrillWork(c *cluster.Cluster) Work {
+// drillWork returns the work of a scheduled drill.
+func drillWork(c *cluster.Cluster) Work {
 	return func(ctx context.Context, log *slog.Logger, run string) (CaptureReport, error) {
 		own := c.WithLog(log)
 		report, err := own.Drill(ctx, cluster.DrillRequest{ScheduledRun: run,
@@ -70,8 +70,9 @@ func DrillWork(c *cluster.Cluster) Work {
 	}
 }
 
-// LastDrillOf returns a function that finds the last successful drill. It is nil if the configuration expects no drills.
-func LastDrillOf(c *cluster.Cluster, repo *repository.Repository) func(context.Context) (*LastDrill, error) {
+// lastDrillOf returns a function that finds the last successful drill. It is nil if the configuration expects no
+// drills.
+func lastDrillOf(c *cluster.Cluster, repo *repository.Repository) func(context.Context) (*LastDrill, error) {
 	if len(c.Settings.Schedules.Drill) == 0 && c.Settings.Objectives.DrillAge == 0 {
 		return nil
 	}

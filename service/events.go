@@ -28,16 +28,16 @@ type events struct {
 	clusters map[string]config.Cluster // by name, for their objectives
 }
 
-func newEvents(o Options, cfg *config.Config) (*events, error) {
-	e := &events{metrics: newMetrics(o.Version, o.Commit), status: newUnitStatus(systemd{log: o.Log}.status)}
+func newEvents(p program, cfg *config.Config) (*events, error) {
+	e := &events{metrics: newMetrics(p.Version, p.Commit), status: newUnitStatus(systemd{log: p.Log}.status)}
 	var err error
-	if e.receivers, err = config.NewReceivers(cfg, o.Host, config.Receivers{}); err != nil {
+	if e.receivers, err = config.NewReceivers(cfg, p.Host, config.Receivers{}); err != nil {
 		return nil, err
 	}
-	e.notifier = notify.New(notify.Options{Audience: e.receivers.Audience, Host: o.Host,
+	e.notifier = notify.New(notify.Options{Audience: e.receivers.Audience, Host: p.Host,
 		Confirm:         func(ctx context.Context, cluster string) { e.service.ConfirmOutage(ctx, cluster) },
 		ConfirmRecovery: func(ctx context.Context, cluster string) { e.service.ObserveAgain(ctx, cluster) },
-		Sent:            e.metrics.Notified, Failing: e.reportFailures, Log: o.Log})
+		Sent:            e.metrics.Notified, Failing: e.reportFailures, Log: p.Log})
 	e.setClusters(cfg)
 	e.metrics.Reloaded(true, time.Now())
 	return e, nil

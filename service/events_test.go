@@ -39,7 +39,7 @@ notify: {wait: 1ms, to: [{webhook: {url: '%s/gone'}}, {webhook: {url: '%[1]s/wor
 	if err != nil {
 		t.Fatal(err)
 	}
-	events, err := newEvents(Options{Log: slog.New(slog.DiscardHandler)}, cfg)
+	events, err := newEvents(program{Log: slog.New(slog.DiscardHandler)}, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

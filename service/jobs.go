@@ -18,6 +18,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/repair/defrag"
 	"github.com/requorum/requorum/schedules"
 	"github.com/requorum/requorum/storage"
@@ -68,7 +69,7 @@ func (c clusterWork) jobs() (map[Kind]job, error) {
 	return jobs, nil
 }
 
-// askGuard returns the error of [Cluster.Guard], if there is one.
+// askGuard returns the error of [servedCluster.Guard], if there is one.
 func (c clusterWork) askGuard(ctx context.Context) error {
 	if c.Guard == nil {
 		return nil
@@ -130,7 +131,7 @@ func (c clusterWork) expire(ctx context.Context, log *slog.Logger, run string) (
 // copy makes the copies that stores lack.
 func (c clusterWork) copy(ctx context.Context, log *slog.Logger, _ string) (CaptureReport, error) {
 	policy, _ := c.Config.Policy()
-	copied, err := backup.MakeUp(ctx, policy, c.Repository.Logging(log), time.Now(), c.program.Progress(log))
+	copied, err := backup.MakeUp(ctx, policy, c.Repository.Logging(log), time.Now(), &progress.StageLog{Log: log})
 	h := history.Load(ctx, c.Repository)
 	for _, store := range c.Repository.Stores() {
 		if err == nil {

@@ -48,7 +48,7 @@ func (l *timeline) play(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e, err := newEvents(Options{Log: slog.New(slog.DiscardHandler)}, &config.Config{})
+	e, err := newEvents(program{Log: slog.New(slog.DiscardHandler)}, &config.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}

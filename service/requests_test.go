@@ -30,7 +30,6 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/cloud"
 	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/internal/history"
-	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -148,8 +147,7 @@ func TestVerificationFindsADamagedManifest(t *testing.T) {
 		_, err = mock.Put(t.Context(), "dcs/"+damaged.ManifestKey(), strings.NewReader("garbage"))
 		s.must(err)
 
-		work := clusterWork{Cluster: c, caches: map[string]*archive.CachedStore{"main": store},
-			program: Options{Progress: func(*slog.Logger) backup.Progress { return progress.Discard{} }}}
+		work := clusterWork{servedCluster: c, caches: map[string]*archive.CachedStore{"main": store}}
 		_, err = work.verify(t.Context(), slog.New(slog.DiscardHandler), "")
 		if !errors.Is(err, backup.ErrVerify) || !strings.Contains(err.Error(), damaged.ID) {
 			t.Errorf("got %v, want the damage of %s", err, damaged.ID)
@@ -257,7 +255,7 @@ spool_dir: spool
 
 // open connects a cluster as the command does.
 func (s *simulation) open(_ context.Context, cfg *config.Config, cl *config.Cluster, stores map[string]storage.Store,
-) (Cluster, error) {
+) (servedCluster, error) {
 	if s.opened != nil {
 		s.opened(stores["main"].(*archive.CachedStore))
 	}
@@ -266,7 +264,7 @@ func (s *simulation) open(_ context.Context, cfg *config.Config, cl *config.Clus
 		Stores: []repository.Named{{Name: "main", Store: stores["main"]}}, Queue: archive.QueueIn(spool.Dir, cl.Name),
 		Recipients: []age.Recipient{s.identity.Recipient()},
 		Identities: func() ([]age.Identity, error) { return []age.Identity{s.identity}, nil }})
-	return Cluster{
+	return servedCluster{
 		Config: cl, Repository: repo, Spool: spool,
 		Check: check.Target{Name: cl.Name, Thresholds: check.ThresholdsOf(cl), Objectives: check.ObjectivesOf(cl),
 			ConfiguredCluster: configured},
@@ -356,11 +354,11 @@ func (s *simulation) putChanges(captured *archive.Archive, stream *archive.Strea
 
 // serve is [Run] without its listener, which would stop the simulated clock.
 func (s *simulation) serve() (stop func()) {
-	o := Options{Open: s.open, Log: s.log, Progress: func(*slog.Logger) backup.Progress { return progress.Discard{} }}
+	o := program{Open: s.open, Log: s.log}
 	events, err := newEvents(o, s.cfg)
 	s.must(err)
 	ctx, cancel := context.WithCancel(s.t.Context())
-	clusters, err := (&server{Options: o, events: events}).clusters(ctx, s.cfg)
+	clusters, err := (&server{program: o, events: events}).clusters(ctx, s.cfg)
 	s.must(err)
 	events.service = newService(serviceOptions{AtOnce: s.cfg.Serve.RunsAtOnce, Grace: time.Minute, Classify: classify,
 		Events: events, Log: s.log})

@@ -3,9 +3,11 @@ package service
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/schedules"
 	"github.com/requorum/requorum/storage/catalog"
@@ -24,6 +26,26 @@ type Scheduled struct {
 }
 
 const outcomeUnknown = "unknown"
+
+// A ScheduleList has the schedules of several clusters.
+type ScheduleList struct {
+	Schedules []Scheduled // never nil
+	Unread    error       // of the stores whose records could not be read
+}
+
+// ListSchedules returns the last run of each schedule of the clusters, and the next count runs after now.
+func ListSchedules(ctx context.Context, clusters []*cluster.Cluster, now time.Time, count int) (ScheduleList, error) {
+	list := ScheduleList{Schedules: []Scheduled{}}
+	for _, c := range clusters {
+		repo, err := c.Repository(ctx)
+		if err != nil {
+			return ScheduleList{}, err
+		}
+		rows, err := Upcoming(ctx, c.Settings, repo, now, count)
+		list.Schedules, list.Unread = append(list.Schedules, rows...), errors.Join(list.Unread, err)
+	}
+	return list, nil
+}
 
 // schedule is one configured schedule with the kind of its runs and of their records.
 type schedule struct {
@@ -53,8 +75,8 @@ func parseSchedules(c config.Schedules) ([]schedule, error) {
 	return set, nil
 }
 
-// Upcoming returns for each schedule when it last ran, and when serve will run it next. If there is an error about the
-// last runs, the other results are valid.
+// Upcoming returns for each schedule when it last ran, and when serve will run it next. If there is an error about
+// the last runs, the other results are valid.
 func Upcoming(ctx context.Context, cl *config.Cluster, repo *repository.Repository, now time.Time,
 	count int) ([]Scheduled, error) {
 	set, err := parseSchedules(cl.Schedules)

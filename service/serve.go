@@ -17,7 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
@@ -25,52 +25,69 @@ import (
 	"github.com/requorum/requorum/storage"
 )
 
-// Options are what [Run] needs from the program. Only BackUp and Complete are optional.
+// Options are what the service needs from the program.
 type Options struct {
-	// Load reads the configuration, at the start and for each signal from Reload.
-	Load   func() (*config.Config, error)
-	Reload <-chan os.Signal
-	// BackUp starts a backup of each cluster for each signal. It can be nil.
-	BackUp <-chan os.Signal
+	Session *cluster.Session // its operator's log gets all events
+	Commit  string           // of this program, for metrics
 
+	Reload <-chan os.Signal // reads the configuration again for each signal; can be nil
+	BackUp <-chan os.Signal // starts a backup of each cluster for each signal; can be nil
+}
+
+// Run serves the clusters of a configuration until ctx ends, and then waits for the current runs and for their
+// notifications. load reads the configuration, at the start and for each reload. Run returns an error only if it cannot
+// start.
+func Run(ctx context.Context, load func() (*config.Config, error), o Options) error {
+	var moments momentLog // outlasts reloads
+	p := newProgram(o)
+	p.Load = load
+	p.Open = func(ctx context.Context, cfg *config.Config, cl *config.Cluster,
+		stores map[string]storage.Store) (servedCluster, error) {
+		c := o.Session.Of(cfg, cl)
+		c.Stores = stores
+		return newServedCluster(ctx, c, &moments)
+	}
+	return p.run(ctx)
+}
+
+// A program is the process that serves, with the way to its clusters. Tests replace Open by a simulated etcd.
+type program struct {
+	Options
+	Host, User, Version string
+	Log                 *slog.Logger
+
+	Load func() (*config.Config, error)
 	// Open returns a cluster of a configuration. stores are the open stores of that configuration, by name.
 	Open func(ctx context.Context, cfg *config.Config, cl *config.Cluster,
-		stores map[string]storage.Store) (Cluster, error)
-
-	// Sweep removes what dead processes left in a spool directory.
-	Sweep func(ctx context.Context, dir string)
-
-	// Progress returns what logs the stages of a run.
-	Progress func(*slog.Logger) backup.Progress
-
+		stores map[string]storage.Store) (servedCluster, error)
 	// Complete adds what a suggested command needs to find the cluster. It can be nil.
 	Complete func(message.Command) message.Command
+}
 
-	Host, User, Version, Commit string
-	Log                         *slog.Logger
+func newProgram(o Options) program {
+	return program{Options: o, Host: cluster.Hostname(), User: cluster.DescribeUser(), Version: o.Session.Version,
+		Log: o.Session.Operator.Log()}
 }
 
 // server is one call of Run.
 type server struct {
-	Options
+	program
 	started *config.Config // the configuration at the start
 	service *service
 	events  *events
-	renewal *renewal                  // only supervise uses it
-	opened  atomic.Pointer[[]Cluster] // of the configuration in use
+	renewal *renewal                        // only supervise uses it
+	opened  atomic.Pointer[[]servedCluster] // of the configuration in use
 }
 
-// Run serves until ctx ends, and then waits for the current runs and for their notifications. It returns an error only
-// if it cannot start.
-func Run(ctx context.Context, o Options) error {
+func (p program) run(ctx context.Context) error {
 	ctx = etcd.WithoutSharedLogins(ctx) // the service outlasts restores
 
-	cfg, err := o.Load()
+	cfg, err := p.Load()
 	if err != nil {
 		return err
 	}
-	s := &server{Options: o, started: cfg, renewal: newRenewal(cfg)}
-	if s.events, err = newEvents(o, cfg); err != nil {
+	s := &server{program: p, started: cfg, renewal: newRenewal(cfg)}
+	if s.events, err = newEvents(p, cfg); err != nil {
 		return err
 	}
 	clusters, err := s.clusters(ctx, cfg)
@@ -78,18 +95,18 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	s.service = newService(serviceOptions{
-		Elector: newElector(cfg.Election, o.Host, o.Log), AtOnce: cfg.Serve.RunsAtOnce,
-		Grace: time.Duration(cfg.Serve.Grace), Classify: classify, Complete: o.Complete,
-		Host: o.Host, Version: o.Version, Events: s.events, Log: o.Log,
+		Elector: newElector(cfg.Election, p.Host, p.Log), AtOnce: cfg.Serve.RunsAtOnce,
+		Grace: time.Duration(cfg.Serve.Grace), Classify: classify, Complete: p.Complete,
+		Host: p.Host, Version: p.Version, Events: s.events, Log: p.Log,
 	})
 	s.events.service = s.service
 	api := api{Service: s.service, Metrics: s.events.metrics.Handler(), Token: cfg.Serve.Bearer()}
-	stopHTTP, err := listen(ctx, cfg.Serve, api.Handler(), o.Log)
+	stopHTTP, err := listen(ctx, cfg.Serve, api.Handler(), p.Log)
 	if err != nil {
 		return err
 	}
 	defer stopHTTP()
-	o.Log.Info("the service is running", "clusters", len(clusters), "version", o.Version, "configuration", cfg.File)
+	p.Log.Info("the service is running", "clusters", len(clusters), "version", p.Version, "configuration", cfg.File)
 
 	notifications, stopNotifications := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopNotifications()
@@ -102,7 +119,7 @@ func Run(ctx context.Context, o Options) error {
 	runs.Wait()
 	stopNotifications() // after the last runs, so that people are notified of their problems
 	notifier.Wait()
-	o.Log.Info("stopped")
+	p.Log.Info("stopped")
 	return nil
 }
 
@@ -271,7 +288,7 @@ func (s *server) sweepRegularly(ctx context.Context, dir string) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			s.Sweep(ctx, dir)
+			s.Session.Sweep(ctx, dir)
 		}
 	}
 }

@@ -415,15 +415,3 @@ func serviceProblems(cluster string, found []message.Finding) (all []message.Fin
 	}
 	return all
 }
-
-// LongestMaintenance limits an announcement, because a forgotten one would hide a dead member.
-const LongestMaintenance = 7 * 24 * time.Hour
-
-// maintenanceEnd returns when the last announced maintenance ends, or zero without an announcement.
-func maintenanceEnd(ctx context.Context, repo *repository.Repository, now time.Time) (time.Time, error) {
-	announced, err := repo.RunsOf(ctx, catalog.MaintenanceRecords, now.Add(-LongestMaintenance))
-	if len(announced) == 0 {
-		return time.Time{}, err
-	}
-	return announced[len(announced)-1].Ended, err
-}

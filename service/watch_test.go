@@ -51,7 +51,7 @@ func TestLostQuorumDuringRestore(t *testing.T) {
 			return etcd.Dial(etcd.Options{Endpoints: []string{endpoint}})
 		}}
 	work := clusterWork{lineEnds: new(atomic.Pointer[lineEnds]), histories: &histories{backups: repo},
-		program: Options{Log: slog.New(slog.DiscardHandler)}, progress: newRunProgress(),
+		program: program{Log: slog.New(slog.DiscardHandler)}, progress: newRunProgress(),
 		Config: &config.Cluster{Name: "dcs"}, Check: target, Repository: repo,
 		leaderless: new(atomic.Pointer[[]message.Finding]),
 		Agents:     func() ([]agents.Configured, error) { return nil, nil }}

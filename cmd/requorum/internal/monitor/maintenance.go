@@ -9,14 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/cluster"
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/service"
 	"github.com/requorum/requorum/storage/catalog"
-	"github.com/requorum/requorum/storage/repository"
 )
 
 func NewMaintenanceCommand(env *wiring.Env) *cobra.Command {
@@ -49,41 +46,21 @@ stored beside the backups, where every replica of serve reads it. A new announce
 	return cmd
 }
 
-// announcement is the JSON contract of maintenance.
-type announcement struct {
-	Cluster string     `json:"cluster"`
-	Until   *time.Time `json:"until"` // null if maintenance has ended
-}
-
 func announceMaintenance(ctx context.Context, env *wiring.Env, name string, lasts time.Duration) error {
 	t, err := env.Target(name)
 	if err != nil {
 		return err
 	}
-	repo, err := t.Repository(ctx)
-	if err != nil {
-		return err
-	}
-	began := cli.Now().UTC().Truncate(time.Second)
-	until := began.Add(lasts)
-	err = repo.Record(ctx, catalog.Run{ID: catalog.NewID(catalog.KindRun), Kind: catalog.MaintenanceRecords,
-		Outcome: "announced", Cluster: t.Settings.Name, Host: cluster.Hostname(), User: cluster.DescribeUser(),
-		Version: t.Build.Version, Started: began,
-		Ended: until})
+	announced, err := service.AnnounceMaintenance(ctx, t.Cluster, lasts)
 	switch {
-	case errors.Is(err, repository.ErrNoStore):
+	case err != nil && !errors.Is(err, backup.ErrPartial):
 		return err
-	case err != nil:
-		err = fmt.Errorf("%w: %w", backup.ErrPartial, err)
+	case env.JSON():
+		return env.PrintResult(announced, err)
+	case announced.Until == nil:
+		fmt.Fprintf(env.Out, "maintenance of %s has ended\n", announced.Cluster)
+	default:
+		fmt.Fprintf(env.Out, "maintenance of %s until %s\n", announced.Cluster, announced.Until.Format(time.RFC3339))
 	}
-	result := announcement{Cluster: t.Settings.Name, Until: &until}
-	message := "maintenance of " + t.Settings.Name + " until " + until.Format(time.RFC3339)
-	if lasts == 0 {
-		result.Until, message = nil, "maintenance of "+t.Settings.Name+" has ended"
-	}
-	if env.JSON() {
-		return env.PrintResult(result, err)
-	}
-	fmt.Fprintln(env.Out, message)
 	return err
 }

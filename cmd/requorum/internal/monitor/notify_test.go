@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/service"
 )
 
 // mockReceivers is a server whose paths below /works take messages; it refuses all others.
@@ -85,7 +86,7 @@ func TestNotifyTest(t *testing.T) {
 			if code := cli.ExitCode(testReceivers(t.Context(), &wiring.Env{App: a}), 0); code != c.code {
 				t.Errorf("exit code %d, want %d", code, c.code)
 			}
-			var results []testedReceiver
+			var results []service.ProbedReceiver
 			if err := json.Unmarshal(out.Bytes(), &results); err != nil || len(results) != len(c.paths) {
 				t.Fatalf("%v: %s", err, out)
 			}

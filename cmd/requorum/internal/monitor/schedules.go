@@ -9,8 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/service"
 )
 
@@ -41,19 +43,17 @@ func runSchedules(ctx context.Context, env *wiring.Env, from wiring.SourceFlags,
 	if err != nil {
 		return err
 	}
-	all := []service.Scheduled{}
-	var away error
-	now := time.Now()
+	var clusters []*cluster.Cluster
 	for _, t := range targets {
-		repo, err := t.Repository(ctx)
-		if err != nil {
-			return err
-		}
-		rows, err := service.Upcoming(ctx, t.Settings, repo, now, count)
-		away = errors.Join(away, err)
-		all = append(all, rows...)
+		clusters = append(clusters, t.Cluster)
 	}
-	partly := env.WarnUnread(away)
+	now := time.Now()
+	listed, err := service.ListSchedules(ctx, clusters, now, count)
+	if err != nil {
+		return err
+	}
+
+	all, partly := listed.Schedules, env.WarnUnread(listed.Unread)
 	if env.JSON() {
 		return errors.Join(env.PrintJSON(all), partly)
 	}
@@ -77,4 +77,18 @@ func runSchedules(ctx context.Context, env *wiring.Env, from wiring.SourceFlags,
 		env.PrintNote("no schedules are configured")
 	}
 	return errors.Join(env.Table([]string{"CLUSTER", "WHAT", "SCHEDULE", "LAST", "NEXT"}, rows), partly)
+}
+
+// addSchedule adds the flag for the times of backups.
+func addSchedule(cmd *cobra.Command, from *wiring.SourceFlags) {
+	cmd.Flags().StringArrayVar(&from.Schedules, "schedule", nil,
+		"with --store: `WHEN` to back up, in UTC, as in a crontab: '*/15 * * * *'; may be repeated "+
+			"(default "+string(config.DefaultSnapshot)+")")
+}
+
+// setDefaultSchedule gives a cluster by flags its schedule, unless --schedule has.
+func setDefaultSchedule(from *wiring.SourceFlags) {
+	if from.Given() && len(from.Schedules) == 0 {
+		from.Schedules = []string{string(config.DefaultSnapshot)}
+	}
 }

@@ -8,25 +8,14 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/check"
-	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/cmd/requorum/internal/restore"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
-	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/internal/progress"
-	"github.com/requorum/requorum/repair/defrag"
 	"github.com/requorum/requorum/service"
-	"github.com/requorum/requorum/storage"
-	"github.com/requorum/requorum/storage/catalog"
-	"github.com/requorum/requorum/storage/repository"
 )
 
 type serveFlags struct {
@@ -149,11 +138,7 @@ func runServe(ctx context.Context, env *wiring.Env, f serveFlags, name string) e
 	signal.Notify(usr1, syscall.SIGUSR1)
 	defer signal.Stop(usr1)
 
-	o := service.Options{
-		Reload: hup, BackUp: usr1, Sweep: env.Sweep,
-		Progress: func(log *slog.Logger) backup.Progress { return &progress.StageLog{Log: log} },
-		Host:     cluster.Hostname(), User: cluster.DescribeUser(), Version: env.Build.Version, Commit: env.Build.Commit, Log: log,
-	}
+	o := service.Options{Session: env.Session, Commit: env.Build.Commit, Reload: hup, BackUp: usr1}
 	if f.from.Given() {
 		return serveByFlags(ctx, env, f, name, o)
 	}
@@ -164,42 +149,19 @@ func runServe(ctx context.Context, env *wiring.Env, f serveFlags, name string) e
 		return err
 	}
 
-	var moments momentLog // outlasts reloads
-	o.Load = func() (*config.Config, error) { return loadServe(env, f) }
-	o.Open = func(ctx context.Context, cfg *config.Config, cl *config.Cluster,
-		stores map[string]storage.Store) (service.Cluster, error) {
-		c := env.Of(cfg, cl)
-		c.Stores = stores
-		return servedCluster(ctx, env.Bridge(c), &moments)
-	}
-	return service.Run(ctx, o)
+	return service.Run(ctx, func() (*config.Config, error) { return loadServe(env, f) }, o)
 }
 
-// servedCluster returns the cluster for package serve.
-func servedCluster(ctx context.Context, t *wiring.Target, moments *momentLog) (service.Cluster, error) {
-	name := t.Settings.Name
-	repo, err := t.WithLog(t.Log().With("cluster", name)).Repository(ctx)
+// serveByFlags serves the cluster that the flags describe.
+func serveByFlags(ctx context.Context, env *wiring.Env, f serveFlags, name string, o service.Options) error {
+	setDefaultSchedule(&f.from)
+	t, err := env.TargetOr(&f.from, name)
 	if err != nil {
-		return service.Cluster{}, err
+		return err
 	}
-	return service.Cluster{
-		Config: t.Settings, Check: check.TargetOf(t.Cluster), Repository: repo, Spool: t.Spool(),
-		Defrag: func(ctx context.Context, log *slog.Logger, repo *repository.Repository) (defrag.Report, error) {
-			return restore.DefragScheduled(ctx, t, log, repo)
-		},
-		Agents: t.AllAgents, Drill: service.DrillWork(t.Cluster), LastDrill: service.LastDrillOf(t.Cluster, repo),
-		Expire: func(ctx context.Context, log *slog.Logger, run string) (backup.Expiry, error) {
-			return t.WithLog(log).ApplyRetention(ctx, repo.Logging(log), run)
-		},
-		Verify: func(ctx context.Context, log *slog.Logger, repo *repository.Repository, snap catalog.Snapshot) (
-			backup.Verification, error) {
-			return t.WithLog(log).VerifyBackup(ctx, repo, snap, &progress.StageLog{Log: log.With("backup", snap.ID)})
-		},
-		Observed: func(o diagnosis.Survey) { moments.observed(name, o, time.Now()) },
-		Take: func(ctx context.Context, log *slog.Logger, run string) (backup.Result, error) {
-			f := cluster.BackupRequest{Held: true, ID: run,
-				Moments: func(clusterID string) catalog.Moments { return moments.of(name, clusterID) }}
-			return t.WithLog(log).Take(ctx, repo.Logging(log), f, &progress.StageLog{Log: log})
-		},
-	}, nil
+	if err := f.apply(t.Config, env.Logger); err != nil {
+		return err
+	}
+
+	return env.OfferNames(service.RunByFlags(ctx, t.Cluster, f.from.Source, o))
 }
