@@ -50,27 +50,27 @@ func newCall(o *Options, in intent) *call {
 }
 
 // adopt takes over the decisions of an unfinished run. It returns an error if the configuration does not fit its plan.
-func (r *call) adopt(plan Plan) error {
-	without, err := r.fit(plan)
+func (c *call) adopt(plan Plan) error {
+	without, err := c.fit(plan)
 	if err != nil {
 		return err
 	}
-	later := r.agentOptions()
-	r.without, r.answers, r.later = without, r.answers.or(plan.Request.Answers), &later
+	later := c.agentOptions()
+	c.without, c.answers, c.later = without, c.answers.or(plan.Request.Answers), &later
 	return nil
 }
 
 // fit returns which members an unfinished run does not touch, or an error if the configuration does not fit its plan.
-func (r *call) fit(plan Plan) (without []string, err error) {
+func (c *call) fit(plan Plan) (without []string, err error) {
 	if plan.Format > planFormat {
 		return nil, fmt.Errorf("run %s was planned by a newer requorum (format %d): continue with that version",
 			plan.Run, plan.Format)
 	}
-	if without = r.without; len(without) == 0 {
+	if without = c.without; len(without) == 0 {
 		without = plan.Without
 	}
 	var now []hostapi.Member
-	for _, m := range except(r.Members, without) {
+	for _, m := range except(c.Members, without) {
 		now = append(now, m.Member)
 	}
 	then := slices.DeleteFunc(slices.Clone(plan.Members), func(m hostapi.Member) bool {
@@ -82,7 +82,7 @@ func (r *call) fit(plan Plan) (without []string, err error) {
 			flags = append(flags, "--without", name)
 		}
 		return nil, fmt.Errorf("run %s is unfinished, and can continue only with all its members; if some are lost, undo "+
-			"it with %q, and then repeat this command", plan.Run, r.commandLine("rollback", flags...))
+			"it with %q, and then repeat this command", plan.Run, c.commandLine("rollback", flags...))
 	}
 	if len(now) != len(then) || slices.ContainsFunc(now, func(m hostapi.Member) bool {
 		return !slices.Contains(then, m)
@@ -90,17 +90,17 @@ func (r *call) fit(plan Plan) (without []string, err error) {
 		return nil, fmt.Errorf("run %s is unfinished, and the configured members of cluster %s have changed "+
 			"since it was planned: continue with the earlier configuration and --without, or undo the run "+
 			"with them: %q",
-			plan.Run, r.Cluster, r.commandLine("rollback"))
+			plan.Run, c.Cluster, c.commandLine("rollback"))
 	}
 	return without, nil
 }
 
 // targets returns the members that the run works on.
-func (r *call) targets() []hostapi.Placed { return except(r.Members, r.without) }
+func (c *call) targets() []hostapi.Placed { return except(c.Members, c.without) }
 
 // member returns the configured member with a name, which must exist.
-func (r *call) member(name string) hostapi.Placed {
-	return r.Members[slices.IndexFunc(r.Members, func(m hostapi.Placed) bool { return m.Name == name })]
+func (c *call) member(name string) hostapi.Placed {
+	return c.Members[slices.IndexFunc(c.Members, func(m hostapi.Placed) bool { return m.Name == name })]
 }
 
 func except(members []hostapi.Placed, names []string) []hostapi.Placed {
@@ -146,21 +146,21 @@ func joinMap(errs map[string]error) error {
 }
 
 // backupRepository returns the repository with the backups to restore.
-func (r *call) backupRepository() Repository {
-	if r.Elsewhere != nil {
-		return r.Elsewhere.Repository
+func (c *call) backupRepository() Repository {
+	if c.Elsewhere != nil {
+		return c.Elsewhere.Repository
 	}
-	return r.Repository
+	return c.Repository
 }
 
 // isDrill reports whether the run is the restore of a drill. [TryReadiness] without hosts is in a sandbox too.
-func (r *call) isDrill() bool { return r.Sandbox && !r.triesReadiness }
+func (c *call) isDrill() bool { return c.Sandbox && !c.triesReadiness }
 
 // goneMachines returns the names and addresses of each machine that --gone gives up, by its member.
-func (r *call) goneMachines(plan *Plan) map[string][]string {
+func (c *call) goneMachines(plan *Plan) map[string][]string {
 	gone := map[string][]string{}
-	for _, name := range r.Gone {
-		gone[name] = fencedMachines(r.Members, plan.memberNames(), []string{name})
+	for _, name := range c.Gone {
+		gone[name] = fencedMachines(c.Members, plan.memberNames(), []string{name})
 	}
 	return gone
 }
@@ -193,16 +193,16 @@ func fencedMachines(members []hostapi.Placed, rebuilt, fenced []string) (machine
 }
 
 // servesClients reports whether the plan opens a new cluster for the clients of the old one.
-func (r *call) servesClients(p *Plan) bool {
-	return !r.Sandbox && p.Elsewhere == "" && p.step(StepAgents) != nil
+func (c *call) servesClients(p *Plan) bool {
+	return !c.Sandbox && p.Elsewhere == "" && p.step(StepAgents) != nil
 }
 
 // commandsOf returns the operator's commands that a plan runs.
-func (r *call) commandsOf(p *Plan) agents.Commands {
-	if !r.servesClients(p) {
+func (c *call) commandsOf(p *Plan) agents.Commands {
+	if !c.servesClients(p) {
 		return agents.Commands{}
 	}
-	return r.Commands
+	return c.Commands
 }
 
 // orEmpty returns an empty list for nil, which JSON would write as null.
@@ -214,10 +214,10 @@ func orEmpty[T any](list []T) []T {
 }
 
 // filesCommand returns the command that writes the files of a state, or of the newest one if at is empty.
-func (r *call) filesCommand(at string) string {
-	words := []string{"restore-files", r.Cluster}
+func (c *call) filesCommand(at string) string {
+	words := []string{"restore-files", c.Cluster}
 	if at != "" {
 		words = append(words, "--at", at)
 	}
-	return r.Command + " " + message.QuoteCommand(words...)
+	return c.Command + " " + message.QuoteCommand(words...)
 }

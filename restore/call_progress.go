@@ -57,14 +57,14 @@ func (c *stageClock) take() []StageTime {
 const quietFor = 3 * time.Second
 
 // announce reports what is being waited for, if that takes longer than a moment. The caller must call end.
-func (r *call) announce(format string, args ...any) (end func()) {
+func (c *call) announce(format string, args ...any) (end func()) {
 	ended := make(chan struct{})
 	var waiting sync.WaitGroup
 	waiting.Go(func() {
 		select {
 		case <-ended:
 		case <-time.After(quietFor):
-			r.Progress.Say("  "+format, args...)
+			c.Progress.Say("  "+format, args...)
 		}
 	})
 	return func() {
@@ -84,14 +84,14 @@ type narrator interface {
 }
 
 // narrator returns the progress if it is a narrator, or nil.
-func (r *call) narrator() narrator {
-	n, _ := r.Progress.Progress.(narrator)
+func (c *call) narrator() narrator {
+	n, _ := c.Progress.Progress.(narrator)
 	return n
 }
 
 // warnIfUnseen prints a warning of the plan if no one sees the plan.
-func (r *call) warnIfUnseen(text string) {
-	if r.Confirm == nil && r.rehearsal == "" && r.narrator() == nil {
-		r.Progress.Say("warning: %s", text)
+func (c *call) warnIfUnseen(text string) {
+	if c.Confirm == nil && c.rehearsal == "" && c.narrator() == nil {
+		c.Progress.Say("warning: %s", text)
 	}
 }

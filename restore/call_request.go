@@ -14,34 +14,34 @@ import (
 // This file turns the intent of a call into a request for the rules, and into the commands that messages name.
 
 // requestFor returns what the person has asked for, as package decide reads it.
-func (r *call) requestFor(action decide.Action) decide.Request {
-	q := decide.Request{Action: action, Cluster: r.Cluster, Program: r.Command, Call: r.Call}
-	if e := r.Elsewhere; e != nil {
+func (c *call) requestFor(action decide.Action) decide.Request {
+	q := decide.Request{Action: action, Cluster: c.Cluster, Program: c.Command, Call: c.Call}
+	if e := c.Elsewhere; e != nil {
 		q.Target = append([]string{e.Cluster}, e.Flags...)
 	}
-	q.Flags = append(message.Each("--without", r.without...), message.Each("--fenced", r.answers.Fenced...)...)
+	q.Flags = append(message.Each("--without", c.without...), message.Each("--fenced", c.answers.Fenced...)...)
 	add := func(isGiven bool, name, value string) {
 		if isGiven {
 			q.Flags = append(q.Flags, message.Flag{Name: name, Value: value})
 		}
 	}
-	key, isKey := strings.CutPrefix(r.At, BeforeKey)
+	key, isKey := strings.CutPrefix(c.At, BeforeKey)
 	add(isKey, "--before", key)
-	add(r.At != "" && !isKey, "--at", r.At)
-	add(r.From != "", "--from", r.From)
-	add(r.ReplaceHealthy != "", "--replace-healthy", r.ReplaceHealthy)
-	add(r.OtherCluster, "--other-cluster", "")
-	add(r.DiscardBackups, "--discard-backups", "")
-	add(r.DiscardWrites, "--discard-writes", "")
-	add(r.answers.SetPassword, passwordFlag, "")
-	add(slices.Contains(r.answers.AcceptUnverified, decide.V2Scope), acceptFlag, decide.V2Scope)
-	add(r.PruneUnproven, "--unproven", "")
+	add(c.At != "" && !isKey, "--at", c.At)
+	add(c.From != "", "--from", c.From)
+	add(c.ReplaceHealthy != "", "--replace-healthy", c.ReplaceHealthy)
+	add(c.OtherCluster, "--other-cluster", "")
+	add(c.DiscardBackups, "--discard-backups", "")
+	add(c.DiscardWrites, "--discard-writes", "")
+	add(c.answers.SetPassword, passwordFlag, "")
+	add(slices.Contains(c.answers.AcceptUnverified, decide.V2Scope), acceptFlag, decide.V2Scope)
+	add(c.PruneUnproven, "--unproven", "")
 	return q
 }
 
 // assess applies the rules of an action to facts.
-func (r *call) assess(action decide.Action, f decide.Facts) decide.Decision {
-	return decide.Assess(f, r.requestFor(action))
+func (c *call) assess(action decide.Action, f decide.Facts) decide.Decision {
+	return decide.Assess(f, c.requestFor(action))
 }
 
 // action returns the command that makes this kind of plan.
@@ -56,23 +56,23 @@ func (k PlanKind) action() decide.Action {
 }
 
 // command returns a call of this program for this cluster.
-func (r *call) command(verb string, args ...string) message.Command {
-	return r.requestFor(decide.Restore).Command(verb, args...)
+func (c *call) command(verb string, args ...string) message.Command {
+	return c.requestFor(decide.Restore).Command(verb, args...)
 }
 
 // commandLine returns a command for a sentence. The arguments are quoted already.
-func (r *call) commandLine(verb string, args ...string) string {
-	return strings.Join(append([]string{r.Call.Complete(r.command(verb)).String()}, args...), " ")
+func (c *call) commandLine(verb string, args ...string) string {
+	return strings.Join(append([]string{c.Call.Complete(c.command(verb)).String()}, args...), " ")
 }
 
 // replaceCommand returns the command that rebuilds a member.
-func (r *call) replaceCommand(member string, flags ...string) string {
-	return r.commandLine("replace-member", message.QuoteCommand(append([]string{member}, flags...)...))
+func (c *call) replaceCommand(member string, flags ...string) string {
+	return c.commandLine("replace-member", message.QuoteCommand(append([]string{member}, flags...)...))
 }
 
 // resumeCommand returns the command that resumes an unfinished run.
-func (r *call) resumeCommand(plan Plan) string {
-	return plan.resumedBy(r.requestFor(decide.Restore)).String()
+func (c *call) resumeCommand(plan Plan) string {
+	return plan.resumedBy(c.requestFor(decide.Restore)).String()
 }
 
 // resumedBy returns the command that resumes the plan, for the cluster of a request.
@@ -96,17 +96,17 @@ func (p Plan) finishingAction() (_ decide.Action, member string) {
 }
 
 // unfinishedError is the error of a command that cannot begin because of an unfinished run.
-func (r *call) unfinishedError(last *HostRun) error {
+func (c *call) unfinishedError(last *HostRun) error {
 	err := fmt.Errorf("run %s, a %s of %s begun at %s, is unfinished (%d of %d steps done): continue with %q",
 		last.Plan.Run, last.Plan.Kind, last.Plan.Source.ID, stamp(last.Plan.Started), last.Plan.progress(),
-		len(last.Plan.Steps), r.resumeCommand(last.Plan))
-	choices := []message.Choice{{Command: last.Plan.resumedBy(r.requestFor(decide.Restore)), Note: "finishes that run"}}
-	if undo := r.commandLine("rollback"); undo != r.resumeCommand(last.Plan) {
+		len(last.Plan.Steps), c.resumeCommand(last.Plan))
+	choices := []message.Choice{{Command: last.Plan.resumedBy(c.requestFor(decide.Restore)), Note: "finishes that run"}}
+	if undo := c.commandLine("rollback"); undo != c.resumeCommand(last.Plan) {
 		err = fmt.Errorf("%w, or undo it with %q", err, undo)
-		choices = append(choices, message.Choice{Command: r.command("rollback"), Note: "undoes that run"})
+		choices = append(choices, message.Choice{Command: c.command("rollback"), Note: "undoes that run"})
 	}
 	if last.Lock != nil && !last.LockDead {
-		return &LockedError{Member: last.Members[0], Lock: *last.Lock, Age: r.Now().Sub(last.Lock.Heartbeat)}
+		return &LockedError{Member: last.Members[0], Lock: *last.Lock, Age: c.Now().Sub(last.Lock.Heartbeat)}
 	}
 	return &message.Error{Err: err, Offer: message.Of(choices...)}
 }
@@ -135,32 +135,32 @@ func (a Answers) or(b Answers) Answers {
 }
 
 // agentOptions returns the options of the agents, with the run's answers.
-func (r *call) agentOptions() agents.Options {
-	o := r.agentOptionsWith(r.answers)
-	o.Later = r.later
+func (c *call) agentOptions() agents.Options {
+	o := c.agentOptionsWith(c.answers)
+	o.Later = c.later
 	return o
 }
 
 // agentOptionsWith returns the options of the agents for a call that prepares a restore with these answers.
-func (r *call) agentOptionsWith(a Answers) agents.Options {
+func (c *call) agentOptionsWith(a Answers) agents.Options {
 	return agents.Options{
-		KeepPrefixes: r.KeepPrefixes, PatroniNodes: r.PatroniNodes, Elsewhere: r.isCopy,
+		KeepPrefixes: c.KeepPrefixes, PatroniNodes: c.PatroniNodes, Elsewhere: c.isCopy,
 		KeepLeased: a.KeepLeased, DropLeased: a.DropLeased, AcceptUnverified: a.AcceptUnverified,
 		PatroniSync: a.PatroniSync, OpenPaused: a.OpenPaused,
-		Gone: r.Gone, PatroniConfig: r.PatroniConfig,
+		Gone: c.Gone, PatroniConfig: c.PatroniConfig,
 	}
 }
 
 // repeatFlags returns the answers as flags, for commands that are printed.
-func (r *call) repeatFlags() (flags []message.Flag) {
-	a := r.answers
-	for _, name := range r.ControlPlane.Flags() {
+func (c *call) repeatFlags() (flags []message.Flag) {
+	a := c.answers
+	for _, name := range c.ControlPlane.Flags() {
 		flags = append(flags, message.Switch(name))
 	}
 	add := func(flag string, values ...string) { flags = append(flags, message.Each(flag, values...)...) }
-	add("--without", r.without...)
+	add("--without", c.without...)
 	add("--fenced", a.Fenced...)
-	if r.OtherCluster {
+	if c.OtherCluster {
 		flags = append(flags, message.Switch("--other-cluster"))
 	}
 	if a.PatroniSync != "" {
@@ -174,6 +174,6 @@ func (r *call) repeatFlags() (flags []message.Flag) {
 	}
 	add("--keep-leased", a.KeepLeased...)
 	add("--drop-leased", a.DropLeased...)
-	add(acceptFlag, r.AcceptUnverified...) // it gives rows up, so it counts for one call
+	add(acceptFlag, c.AcceptUnverified...) // it gives rows up, so it counts for one call
 	return flags
 }

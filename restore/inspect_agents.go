@@ -19,42 +19,42 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// A roster has the agents of a run, and asks them for its plan.
-type roster struct {
+// An agentSet has the agents of a run, and asks them for its plan.
+type agentSet struct {
 	*call
 	fleet   *fleet
 	archive *storedBackups
 }
 
 // selection returns the keys without a lease that the agents read.
-func (ro *roster) selection() dbfile.Select {
-	s := dbfile.Select(agents.Selection(ro.Agents))
-	if ro.Finder != nil {
-		s.Prefixes = append(s.Prefixes, ro.Finder.Select().Prefixes...)
+func (as *agentSet) selection() dbfile.Select {
+	s := dbfile.Select(agents.Selection(as.Agents))
+	if as.Finder != nil {
+		s.Prefixes = append(s.Prefixes, as.Finder.Select().Prefixes...)
 	}
 	return s
 }
 
 // agentsOf returns the configured agents, and those that a plan has found.
-func (ro *roster) agentsOf(plan *Plan) (all []agents.Configured) {
-	for _, c := range ro.Agents {
+func (as *agentSet) agentsOf(plan *Plan) (all []agents.Configured) {
+	for _, c := range as.Agents {
 		if d, discovers := c.Agent.(agents.Discoverer); discovers {
 			found, others := d.Planned(plan.Gate)
 			all, c.Agent = append(all, found...), others
 		}
 		all = append(all, c)
 	}
-	if ro.Finder != nil {
-		all = append(all, ro.Finder.Planned(plan.Gate)...)
+	if as.Finder != nil {
+		all = append(all, as.Finder.Planned(plan.Gate)...)
 	}
 	return all
 }
 
 // discoverAgents returns agents for the programs in a source that are not configured.
-func (ro *roster) discoverAgents(source agents.Reader) (found []agents.Configured) {
-	for _, c := range ro.Agents {
+func (as *agentSet) discoverAgents(source agents.Reader) (found []agents.Configured) {
+	for _, c := range as.Agents {
 		if d, discovers := c.Agent.(agents.Discoverer); discovers {
-			found = append(found, d.Discover(source, ro.agentOptions())...)
+			found = append(found, d.Discover(source, as.agentOptions())...)
 		}
 	}
 	return found
@@ -62,26 +62,26 @@ func (ro *roster) discoverAgents(source agents.Reader) (found []agents.Configure
 
 // recallAgents returns agents for the programs in the newest backup that are not configured. If that backup cannot be
 // read, none are known.
-func (ro *roster) recallAgents(ctx context.Context, h *history.History) []agents.Configured {
+func (as *agentSet) recallAgents(ctx context.Context, h *history.History) []agents.Configured {
 	newest, exists := catalog.Newest(h.Snaps)
 	if !exists {
 		return nil
 	}
-	facts, _ := ro.archive.readFacts(ctx, newest) // etcd can be started without its backups
-	return agents.Recall(ro.Agents, facts)
+	facts, _ := as.archive.readFacts(ctx, newest) // etcd can be started without its backups
+	return agents.Recall(as.Agents, facts)
 }
 
 // heldAgents returns the agents that were asked, and whose programs supply keys.
-func (ro *roster) heldAgents(plan *Plan) []agents.Configured {
-	return slices.DeleteFunc(slices.Clone(ro.agentsOf(plan)), func(c agents.Configured) bool {
+func (as *agentSet) heldAgents(plan *Plan) []agents.Configured {
+	return slices.DeleteFunc(slices.Clone(as.agentsOf(plan)), func(c agents.Configured) bool {
 		_, seeds := c.Agent.(agents.Seeder)
 		return !seeds || len(plan.Gate[c.Name].Data) == 0
 	})
 }
 
 // unusedSettings returns the scopes for which the operator gives settings that the plan does not have.
-func (ro *roster) unusedSettings(plan *Plan) []string {
-	planned, given := slices.Collect(maps.Values(plan.Source.Keys)), ro.PatroniConfig
+func (as *agentSet) unusedSettings(plan *Plan) []string {
+	planned, given := slices.Collect(maps.Values(plan.Source.Keys)), as.PatroniConfig
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(given)), func(scope string) bool {
 		i := slices.IndexFunc(planned, func(value []byte) bool { return bytes.Equal(value, given[scope]) })
 		if i >= 0 {
@@ -116,14 +116,14 @@ func keepersOf(configured []agents.Configured) map[string]keeper {
 
 // checkHeldAgents returns an error if an unfinished run holds agents that are no longer configured. No command may
 // continue or replace it then: the hold would be lost, or stay for ever. Putting its dirs back needs no agent.
-func (ro *roster) checkHeldAgents(plan *Plan) error {
+func (as *agentSet) checkHeldAgents(plan *Plan) error {
 	missing := map[string]bool{}
 	for _, e := range plan.Edits {
 		if e.Action == "write" && len(plan.Gate[e.Agent].Data) > 0 {
 			missing[e.Agent] = true
 		}
 	}
-	for _, c := range ro.agentsOf(plan) {
+	for _, c := range as.agentsOf(plan) {
 		delete(missing, c.Name)
 	}
 	if len(missing) == 0 || !plan.mayHold() {
@@ -131,7 +131,7 @@ func (ro *roster) checkHeldAgents(plan *Plan) error {
 	}
 	return fmt.Errorf("run %s is unfinished and holds %s, which this configuration lacks. Nothing was changed: add that "+
 		"to the agents of cluster %s again, and repeat the command", plan.Run,
-		nameSome(slices.Sorted(maps.Keys(missing))), ro.Cluster)
+		nameSome(slices.Sorted(maps.Keys(missing))), as.Cluster)
 }
 
 // mustBeHeld reports whether etcd must not open without a hold for a configured agent.
@@ -141,9 +141,9 @@ func mustBeHeld(c agents.Configured) bool {
 }
 
 // addedAgents names the agents that must be held, and were configured after the plan, or returns "".
-func (ro *roster) addedAgents(plan *Plan) string {
+func (as *agentSet) addedAgents(plan *Plan) string {
 	var names []string
-	for _, c := range ro.Agents {
+	for _, c := range as.Agents {
 		if _, asked := plan.Gate[c.Name]; plan.Gate != nil && !asked && mustBeHeld(c) {
 			names = append(names, c.Name)
 		}
@@ -152,24 +152,24 @@ func (ro *roster) addedAgents(plan *Plan) string {
 }
 
 // hasAgentsToHold reports whether the plan or the configuration has agents that must be held.
-func (ro *roster) hasAgentsToHold(plan *Plan) bool {
-	return plan.holdsAgents() || ro.addedAgents(plan) != ""
+func (as *agentSet) hasAgentsToHold(plan *Plan) bool {
+	return plan.holdsAgents() || as.addedAgents(plan) != ""
 }
 
 // checkAddedAgents returns an error if continuing a run would open etcd without a hold for a configured agent. If etcd
 // is open already, it adds a note.
-func (ro *roster) checkAddedAgents(ctx context.Context, plan *Plan) error {
-	added := ro.addedAgents(plan)
+func (as *agentSet) checkAddedAgents(ctx context.Context, plan *Plan) error {
+	added := as.addedAgents(plan)
 	if added == "" {
 		return nil
 	}
-	states, errs, err := ro.fleet.inspectHosts(ctx, plan.Run, false, true)
+	states, errs, err := as.fleet.inspectHosts(ctx, plan.Run, false, true)
 	if err = cmp.Or(err, joinMap(errs)); err != nil {
 		return err
 	}
 	if !plan.opened(states) {
 		return fmt.Errorf("run %s was planned without %s, so any of its nodes could be promoted. Undo the run, and then "+
-			"begin anew: %s", plan.Run, added, ro.commandLine("rollback", plan.Run))
+			"begin anew: %s", plan.Run, added, as.commandLine("rollback", plan.Run))
 	}
 	plan.noteOnce(added + " was configured after etcd had opened, so it was NOT held: check its rows, settings and slots")
 	return nil
@@ -177,9 +177,9 @@ func (ro *roster) checkAddedAgents(ctx context.Context, plan *Plan) error {
 
 // needsNewHold reports whether continuing an opened run would start members whose data may not hold the agents. Their
 // release begins after the proof. Only a new plan writes a new hold.
-func (ro *roster) needsNewHold(p *Plan, states map[string]hostapi.State) bool {
+func (as *agentSet) needsNewHold(p *Plan, states map[string]hostapi.State) bool {
 	proof := p.step(StepProve)
-	return (p.holdsAgents() && proof != nil && !proof.Done.IsZero() || ro.addedAgents(p) != "" && p.opened(states)) &&
+	return (p.holdsAgents() && proof != nil && !proof.Done.IsZero() || as.addedAgents(p) != "" && p.opened(states)) &&
 		slices.ContainsFunc(p.Members, func(m hostapi.Member) bool { return states[m.Name].Stopped() })
 }
 
@@ -202,13 +202,13 @@ func (a remindedAgent) Gate(ctx context.Context, known agents.Known) (agents.Bas
 }
 
 // remindAgents returns agents for the first gate. The backups are read only if an agent asks.
-func (ro *roster) remindAgents(ctx context.Context, stored func() *history.History, plan *Plan,
+func (as *agentSet) remindAgents(ctx context.Context, stored func() *history.History, plan *Plan,
 	asked []agents.Configured, fenced []string) []agents.Configured {
-	read := sync.OnceValues(func() ([]catalog.AgentFacts, bool) { return ro.archive.readRecentFacts(ctx, stored()) })
+	read := sync.OnceValues(func() ([]catalog.AgentFacts, bool) { return as.archive.readRecentFacts(ctx, stored()) })
 	all := slices.Clone(asked)
 	for i, c := range all {
-		known := agents.Known{Time: plan.Source.Time, PatroniNodes: ro.PatroniNodes,
-			Gone: slices.Collect(maps.Values(ro.goneMachines(plan))), Fenced: fenced, Hostless: ro.isHostless}
+		known := agents.Known{Time: plan.Source.Time, PatroniNodes: as.PatroniNodes,
+			Gone: slices.Collect(maps.Values(as.goneMachines(plan))), Fenced: fenced, Hostless: as.isHostless}
 		if plan.lastState != nil {
 			known.Last = plan.lastState.Keys
 		}
@@ -230,7 +230,7 @@ func (ro *roster) remindAgents(ctx context.Context, stored func() *history.Histo
 		return all
 	}
 	return history.AttachAgentRecords(all, func() map[string][]agents.Record {
-		records, err := ro.archive.readLastRecords(ctx, stored(), plan.Source.Line, asked)
+		records, err := as.archive.readLastRecords(ctx, stored(), plan.Source.Line, asked)
 		if err != nil {
 			plan.Notes = append(plan.Notes, "the clients are not compared with all that was stored after this state: "+
 				err.Error())
@@ -240,21 +240,21 @@ func (ro *roster) remindAgents(ctx context.Context, stored func() *history.Histo
 }
 
 // readLastRecords returns what the last backup of a line, and the changes after it, have recorded of the agents.
-func (ar *storedBackups) readLastRecords(ctx context.Context, h *history.History, line string,
+func (sb *storedBackups) readLastRecords(ctx context.Context, h *history.History, line string,
 	configured []agents.Configured) (map[string][]agents.Record, error) {
 	last, ok := catalog.NewestOfLine(h.Snaps, line)
 	if !ok {
 		return nil, h.SnapsErr
 	}
-	facts, errFacts := ar.readFacts(ctx, last)
-	records, err := history.AgentRecords{Backup: last, Facts: facts, Create: ar.create,
+	facts, errFacts := sb.readFacts(ctx, last)
+	records, err := history.AgentRecords{Backup: last, Facts: facts, Create: sb.create,
 		Captured: h.Captured(ctx, last.Revision)}.Read(ctx, configured)
 	return records, errors.Join(errFacts, err)
 }
 
 // readRecentFacts returns the facts of the newest backup, of the 2nd, the 4th and so on, and of the oldest recent one.
 // complete is false if they cannot be read, or if there is no backup.
-func (ar *storedBackups) readRecentFacts(ctx context.Context, h *history.History) (all []catalog.AgentFacts,
+func (sb *storedBackups) readRecentFacts(ctx context.Context, h *history.History) (all []catalog.AgentFacts,
 	complete bool) {
 	if len(h.Snaps) == 0 {
 		return nil, false
@@ -264,17 +264,17 @@ func (ar *storedBackups) readRecentFacts(ctx context.Context, h *history.History
 	snaps = slices.DeleteFunc(snaps, func(s catalog.Snapshot) bool { return s.Time.Before(since) })
 	complete = h.SnapsErr == nil // another store may have newer ones
 	for n := 1; n < 2*len(snaps); n *= 2 {
-		facts, err := ar.readFacts(ctx, snaps[min(n, len(snaps))-1])
+		facts, err := sb.readFacts(ctx, snaps[min(n, len(snaps))-1])
 		all, complete = append(all, facts.Agents...), complete && err == nil
 	}
 	return all, complete
 }
 
 // readFacts returns the facts of a backup.
-func (ar *storedBackups) readFacts(ctx context.Context, snap catalog.Snapshot) (catalog.Facts, error) {
-	m, err := ar.backupRepository().Manifest(ctx, snap)
+func (sb *storedBackups) readFacts(ctx context.Context, snap catalog.Snapshot) (catalog.Facts, error) {
+	m, err := sb.backupRepository().Manifest(ctx, snap)
 	if err != nil {
 		return catalog.Facts{}, err
 	}
-	return ar.backupRepository().Facts(ctx, snap, m)
+	return sb.backupRepository().Facts(ctx, snap, m)
 }

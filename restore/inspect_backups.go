@@ -33,55 +33,55 @@ func (h *storedHistory) recentBackups(ctx context.Context, earlier []catalog.Sna
 	return d
 }
 
-func (d *recentBackups) manifest(i int) catalog.Manifest {
-	if d.manifests[i] == nil {
-		m, err := d.read(d.backups[i])
+func (b *recentBackups) manifest(i int) catalog.Manifest {
+	if b.manifests[i] == nil {
+		m, err := b.read(b.backups[i])
 		if err != nil {
 			m = catalog.Manifest{}
 		}
-		d.manifests[i] = &m
+		b.manifests[i] = &m
 	}
-	return *d.manifests[i]
+	return *b.manifests[i]
 }
 
 // lastWith returns the newest backup for which had is true. It reads one manifest of each day and the oldest one, and
 // then searches between two of them.
-func (d *recentBackups) lastWith(had func(catalog.Manifest) bool) (catalog.Manifest, bool) {
+func (b *recentBackups) lastWith(had func(catalog.Manifest) bool) (catalog.Manifest, bool) {
 	lacks, day := -1, time.Time{} // the oldest backup that is known to lack it, and its day
-	for i, s := range d.backups {
+	for i, s := range b.backups {
 		this := s.Time.Truncate(24 * time.Hour)
-		if i > 0 && i < len(d.backups)-1 && this.Equal(day) {
+		if i > 0 && i < len(b.backups)-1 && this.Equal(day) {
 			continue
 		}
 		day = this
-		if !had(d.manifest(i)) {
+		if !had(b.manifest(i)) {
 			lacks = i
 			continue
 		}
 		last := i
 		for last-lacks > 1 {
-			if middle := (last + lacks) / 2; had(d.manifest(middle)) {
+			if middle := (last + lacks) / 2; had(b.manifest(middle)) {
 				last = middle
 			} else {
 				lacks = middle
 			}
 		}
-		return d.manifest(last), true
+		return b.manifest(last), true
 	}
 	return catalog.Manifest{}, false
 }
 
 // findUnlike returns the newest earlier backup with far more keys than latest, and the newest one with far more
 // members.
-func (ar *storedBackups) findUnlike(ctx context.Context, h *storedHistory, earlier []catalog.Snapshot,
+func (sb *storedBackups) findUnlike(ctx context.Context, h *storedHistory, earlier []catalog.Snapshot,
 	latest history.Backup) (found []history.Backup) {
 	days := h.recentBackups(ctx, earlier, latest.Time)
 	for _, isUnlike := range []func(catalog.Manifest) bool{
-		func(m catalog.Manifest) bool { return ar.backupOf(m).LosesMostKeys(latest) },
-		func(m catalog.Manifest) bool { return ar.backupOf(m).Outnumbers(latest) },
+		func(m catalog.Manifest) bool { return sb.backupOf(m).LosesMostKeys(latest) },
+		func(m catalog.Manifest) bool { return sb.backupOf(m).Outnumbers(latest) },
 	} {
 		if m, ok := days.lastWith(isUnlike); ok {
-			found = append(found, ar.backupOf(m))
+			found = append(found, sb.backupOf(m))
 		}
 	}
 	slices.SortFunc(found, func(a, b history.Backup) int { return cmp.Compare(b.Revision, a.Revision) })
@@ -89,9 +89,9 @@ func (ar *storedBackups) findUnlike(ctx context.Context, h *storedHistory, earli
 }
 
 // backupOf returns the backup of a manifest, without captured changes.
-func (ar *storedBackups) backupOf(m catalog.Manifest) history.Backup {
+func (sb *storedBackups) backupOf(m catalog.Manifest) history.Backup {
 	b := history.BackupOf(m)
-	b.Voters, b.Unsigned = len(votersOf(m)), !m.Signed && ar.backupRepository().Changes().Trust.Enforces()
+	b.Voters, b.Unsigned = len(votersOf(m)), !m.Signed && sb.backupRepository().Changes().Trust.Enforces()
 	return b
 }
 
@@ -112,7 +112,7 @@ func noteUnencrypted(snaps []catalog.Snapshot, chosen catalog.Snapshot) string {
 
 // checkDrill reports what the latest drill found about the chosen backup, or nothing without a drill. A failed drill
 // is a warning: the restore compares every byte itself, and there may be no better backup.
-func (ar *storedBackups) checkDrill(ctx context.Context, history *storedHistory,
+func (sb *storedBackups) checkDrill(ctx context.Context, history *storedHistory,
 	src *databaseSource) []message.Finding {
 	if src == nil || src.Kind != "store" {
 		return nil
@@ -128,7 +128,7 @@ func (ar *storedBackups) checkDrill(ctx context.Context, history *storedHistory,
 	if !chosen.Drilled.Failed {
 		return []message.Finding{check}
 	}
-	why, err := ar.backupRepository().DrillFailure(ctx, chosen.Drilled.Drill)
+	why, err := sb.backupRepository().DrillFailure(ctx, chosen.Drilled.Drill)
 	if err != nil {
 		why = "why is in its report, for the record cannot be read: " + err.Error()
 	}
@@ -137,7 +137,7 @@ func (ar *storedBackups) checkDrill(ctx context.Context, history *storedHistory,
 		stamp(chosen.Drilled.Time), why)
 	if better := newestRestored(history.Snaps, chosen); better != nil {
 		check.What += fmt.Sprintf("the newest backup that a drill restored is %s of %s, revision %d: --at %s",
-			better.ID, stamp(better.Time), better.Revision, ar.refInstead(ctx, history, *better, src.Source))
+			better.ID, stamp(better.Time), better.Revision, sb.refInstead(ctx, history, *better, src.Source))
 	} else {
 		check.What += "no other backup was restored in a drill"
 	}
@@ -158,13 +158,13 @@ func newestRestored(snaps []catalog.Snapshot, chosen catalog.Snapshot) (best *ca
 }
 
 // newFinder returns a finder of the backups in a store, or in all stores if store is empty.
-func (ar *storedBackups) newFinder(stored *storedHistory, store string) *history.Finder {
-	return &history.Finder{History: stored.WithSnaps(stored.backupsIn(store)), Now: ar.asked, Store: store,
-		Create: ar.create}
+func (sb *storedBackups) newFinder(stored *storedHistory, store string) *history.Finder {
+	return &history.Finder{History: stored.WithSnaps(stored.backupsIn(store)), Now: sb.asked, Store: store,
+		Create: sb.create}
 }
 
 // listHolds returns the holds of the cluster that can be read. check reports the others.
-func (ar *storedBackups) listHolds(ctx context.Context) []catalog.Hold {
-	holds, _ := ar.Repository.Holds(ctx)
-	return slices.DeleteFunc(holds, func(h catalog.Hold) bool { return h.Cluster != ar.Cluster })
+func (sb *storedBackups) listHolds(ctx context.Context) []catalog.Hold {
+	holds, _ := sb.Repository.Holds(ctx)
+	return slices.DeleteFunc(holds, func(h catalog.Hold) bool { return h.Cluster != sb.Cluster })
 }

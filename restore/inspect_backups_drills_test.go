@@ -149,7 +149,7 @@ func TestRPOOfSurvivors(t *testing.T) {
 		x := &execution{parts: restorationOf(&Options{Now: time.Now}).parts, plan: &Plan{Kind: PlanRestore,
 			Started: at.Add(time.Hour), Source: Source{Kind: "survivor", ID: "chosen", Term: 3, Index: 100, Time: at,
 				Candidates: test.others}}}
-		if r := x.reporter().report(nil); r.RPOSeconds != test.rpo || !strings.Contains(r.RPOBasis, test.basis) {
+		if r := x.report(nil); r.RPOSeconds != test.rpo || !strings.Contains(r.RPOBasis, test.basis) {
 			t.Errorf("%s: RPO %v s (%s), want %v (%s)", test.name, r.RPOSeconds, r.RPOBasis, test.rpo, test.basis)
 		}
 	}

@@ -115,7 +115,7 @@ func TestEmptyBackupIsNotChosenSilently(t *testing.T) {
 	r := restorationOf(&Options{Now: func() time.Time { return now },
 		Repository: &counted{manifests: map[string]catalog.Manifest{"full": {Keys: 49}}}})
 	for _, empty := range []catalog.Snapshot{{Line: "l1", Time: now, Revision: 51}, {Line: "l2", Time: now, Revision: 1}} {
-		g := &groundwork{history: &storedHistory{Backups: r.Repository, Lines: lines}, o: &observation{}}
+		g := &planInputs{history: &storedHistory{Backups: r.Repository, Lines: lines}, o: &observation{}}
 		g.facts.Now, g.facts.Stores.Lines = now, lines
 		m := catalog.Manifest{Line: empty.Line, Time: empty.Time, Revision: empty.Revision}
 		r.gatherer.addLatest(t.Context(), g, storedSource(history.StoredSource(nil, empty, m)),

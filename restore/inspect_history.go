@@ -40,22 +40,22 @@ type storedHistory struct {
 
 // loadStores loads the history. An unreachable store is noted in it. If all are unreachable, the choice of a source
 // fails later.
-func (ar *storedBackups) loadStores(ctx context.Context) (*storedHistory, error) {
-	h, err := ar.loadRepository(ctx, ar.backupRepository())
+func (sb *storedBackups) loadStores(ctx context.Context) (*storedHistory, error) {
+	h, err := sb.loadRepository(ctx, sb.backupRepository())
 	if err == nil {
-		err = ar.addOwnHistory(ctx, h)
+		err = sb.addOwnHistory(ctx, h)
 	}
 	return h, err
 }
 
-func (ar *storedBackups) loadRepository(ctx context.Context, repo Repository) (*storedHistory, error) {
+func (sb *storedBackups) loadRepository(ctx context.Context, repo Repository) (*storedHistory, error) {
 	h := &storedHistory{}
 	var records repository.RecordList
 	var requests sync.WaitGroup
-	if !ar.skipsRecords {
-		requests.Go(func() { records = repo.ListRecords(ctx, ar.Now().Add(-recordsFor)) })
+	if !sb.skipsRecords {
+		requests.Go(func() { records = repo.ListRecords(ctx, sb.Now().Add(-recordsFor)) })
 	}
-	if h.loaded, ar.given = ar.given, nil; h.loaded == nil {
+	if h.loaded, sb.given = sb.given, nil; h.loaded == nil {
 		h.loaded = history.Load(ctx, repo)
 	}
 	h.History = *h.loaded
@@ -63,8 +63,8 @@ func (ar *storedBackups) loadRepository(ctx context.Context, repo Repository) (*
 	requests.Wait()
 
 	var unread error
-	requests.Go(func() { h.runs, unread = records.Read(ctx, chooseRecords(&h.History, records.Runs(), ar.Now())) })
-	if !ar.isDrill() { // no client has seen revisions in the sandbox
+	requests.Go(func() { h.runs, unread = records.Read(ctx, chooseRecords(&h.History, records.Runs(), sb.Now())) })
+	if !sb.isDrill() { // no client has seen revisions in the sandbox
 		h.listCaptured(ctx)
 	}
 	requests.Wait()
@@ -152,13 +152,13 @@ func (h *storedHistory) lastServed(source string) Moment {
 }
 
 // findRivals returns the backups that may be of another history than m, although no line shows that.
-func (ar *storedBackups) findRivals(ctx context.Context, h *storedHistory, m catalog.Manifest) []catalog.Snapshot {
-	return history.UncomparedBackups(ctx, ar.backupRepository(), h.Lines, h.Snaps, m, ar.Now())
+func (sb *storedBackups) findRivals(ctx context.Context, h *storedHistory, m catalog.Manifest) []catalog.Snapshot {
+	return history.UncomparedBackups(ctx, sb.backupRepository(), h.Lines, h.Snaps, m, sb.Now())
 }
 
 // findFork returns the evidence that another cluster writes to the stores too, or nil.
-func (ar *storedBackups) findFork(ctx context.Context, h *storedHistory) *archive.Fork {
-	return ar.newFinder(h, "").Writers(ctx, history.WriterSearch{}).Fork
+func (sb *storedBackups) findFork(ctx context.Context, h *storedHistory) *archive.Fork {
+	return sb.newFinder(h, "").Writers(ctx, history.WriterSearch{}).Fork
 }
 
 // storedEndOf returns the last revision that the cluster of a disk is known to have stored, or 0. fork can be nil.
@@ -418,8 +418,8 @@ func (s Source) ref() string {
 
 // refInstead returns how a person names a backup with its captured changes, as a replacement for src. In the line of
 // src they end at its revision, because later ones can be the mistake that the restore undoes.
-func (ar *storedBackups) refInstead(ctx context.Context, h *storedHistory, b catalog.Snapshot, src Source) string {
-	reach := ar.newFinder(h, "").Captured(ctx, b.Revision).Reach(b).Revision
+func (sb *storedBackups) refInstead(ctx context.Context, h *storedHistory, b catalog.Snapshot, src Source) string {
+	reach := sb.newFinder(h, "").Captured(ctx, b.Revision).Reach(b).Revision
 	if b.Line == src.Line {
 		reach = min(reach, src.Revision)
 	}
@@ -428,9 +428,9 @@ func (ar *storedBackups) refInstead(ctx context.Context, h *storedHistory, b cat
 
 // withReadableChanges returns a backup with its captured changes, as far as a restore can read them. The listing alone
 // does not show a damaged object.
-func (ar *storedBackups) withReadableChanges(ctx context.Context, h *storedHistory, b history.Backup,
+func (sb *storedBackups) withReadableChanges(ctx context.Context, h *storedHistory, b history.Backup,
 	listed catalog.Snapshot) history.Backup {
-	f := ar.newFinder(h, "")
+	f := sb.newFinder(h, "")
 	defer f.Close()
 	reach := f.Captured(ctx, b.Revision).Reach(listed)
 	if reach.Revision > b.Revision {

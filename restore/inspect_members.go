@@ -61,10 +61,10 @@ type observation struct {
 }
 
 const (
-	// electionPatience is how long members that run without a leader may be electing one. If the servers have a longer
+	// minElectionWait is how long members that run without a leader may be electing one. If the servers have a longer
 	// election timeout, twice that timeout counts.
-	electionPatience = 15 * time.Second
-	electionPoll     = 500 * time.Millisecond
+	minElectionWait = 15 * time.Second
+	electionPoll    = 500 * time.Millisecond
 )
 
 // probeMembers inspects every host and asks every configured member. A member that runs but does not answer from here
@@ -83,7 +83,7 @@ func (fl *fleet) probeMembers(ctx context.Context, run string, deep bool) (*obse
 
 	defer fl.announce("waiting for the members of %s to answer", fl.Cluster)()
 	begun := time.Now()
-	if begun.Sub(fl.leaderlessAt) < electionPatience { // an earlier sight may be of another election
+	if begun.Sub(fl.leaderlessAt) < minElectionWait { // an earlier sight may be of another election
 		begun = fl.leaderlessAt
 	}
 	fl.leaderlessAt = time.Time{}
@@ -133,18 +133,18 @@ func (fl *fleet) noteLeaderless(ctx context.Context) {
 	}
 }
 
-// electionWait is [observation.patience], but only one round of the election if the quorum is unknown because hosts
-// are silent. A longer wait could not prove that it is lost.
+// electionWait is [observation.maxElectionWait], but only one round of the election if the quorum is unknown because
+// hosts are silent. A longer wait could not prove that it is lost.
 func (fl *fleet) electionWait(o *observation) time.Duration {
 	if timeout := o.electionTimeout(); timeout > 0 && len(o.errs) >= history.Majority(fl.size()) {
 		return 2 * timeout
 	}
-	return o.patience()
+	return o.maxElectionWait()
 }
 
-// patience is how long members that run without a leader may be electing one.
-func (o *observation) patience() time.Duration {
-	return max(electionPatience, 2*o.electionTimeout())
+// maxElectionWait is how long members that run without a leader may be electing one.
+func (o *observation) maxElectionWait() time.Duration {
+	return max(minElectionWait, 2*o.electionTimeout())
 }
 
 // electionTimeout returns the longest election timeout of the members, or 0 if that of no member is known.

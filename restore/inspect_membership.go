@@ -160,12 +160,12 @@ func (o *observation) servingBeside(m hostapi.Member) []string {
 }
 
 // connectWithout connects to the configured members that stay in the cluster of a replacement.
-func (r *call) connectWithout(rep *Replace) (*etcd.Client, error) {
-	c, err := r.Connect(clientURLs(except(r.Members, append([]string{rep.Member}, rep.Outsiders...))))
+func (c *call) connectWithout(rep *Replace) (*etcd.Client, error) {
+	client, err := c.Connect(clientURLs(except(c.Members, append([]string{rep.Member}, rep.Outsiders...))))
 	if err != nil {
-		return nil, fmt.Errorf("connect to the other members of cluster %s: %w", r.Cluster, err)
+		return nil, fmt.Errorf("connect to the other members of cluster %s: %w", c.Cluster, err)
 	}
-	return c, nil
+	return client, nil
 }
 
 func memberOf(members []etcd.Member, id uint64) etcd.Member {

@@ -66,19 +66,19 @@ func (dr *diskReader) chooseOldSurvivor(ctx context.Context, history *storedHist
 }
 
 // repositories returns all repositories that a restore reads or writes.
-func (ar *storedBackups) repositories() []Repository {
-	if ar.Elsewhere != nil {
-		return []Repository{ar.Elsewhere.Repository, ar.Repository}
+func (sb *storedBackups) repositories() []Repository {
+	if sb.Elsewhere != nil {
+		return []Repository{sb.Elsewhere.Repository, sb.Repository}
 	}
-	return []Repository{ar.Repository}
+	return []Repository{sb.Repository}
 }
 
 // addOwnHistory adds the history of the new cluster's own name: the revision must be above that, too.
-func (ar *storedBackups) addOwnHistory(ctx context.Context, h *storedHistory) error {
-	if ar.Elsewhere == nil {
+func (sb *storedBackups) addOwnHistory(ctx context.Context, h *storedHistory) error {
+	if sb.Elsewhere == nil {
 		return nil
 	}
-	own, err := ar.loadRepository(ctx, ar.Repository)
+	own, err := sb.loadRepository(ctx, sb.Repository)
 	if err != nil {
 		return err
 	}

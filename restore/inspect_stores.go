@@ -19,8 +19,8 @@ func isNewer(a, b catalog.Snapshot) bool {
 }
 
 // holdings returns what each store has. It is empty in a drill, which tests one backup and not the stores.
-func (ar *storedBackups) holdings(stored *storedHistory) history.Holdings {
-	if ar.isDrill() {
+func (sb *storedBackups) holdings(stored *storedHistory) history.Holdings {
+	if sb.isDrill() {
 		return nil
 	}
 	return stored.Holdings()
@@ -29,8 +29,8 @@ func (ar *storedBackups) holdings(stored *storedHistory) history.Holdings {
 // checkStores warns of stores that are empty or behind. It also returns the reasons why a newer backup may
 // exist: something hides backups; a record names one, and a store does not answer; or a directory is empty, which may
 // not be mounted, and the newest backup elsewhere is older than usual.
-func (ar *storedBackups) checkStores(stored *storedHistory) (checks []message.Finding, doubts []string) {
-	states := ar.holdings(stored)
+func (sb *storedBackups) checkStores(stored *storedHistory) (checks []message.Finding, doubts []string) {
+	states := sb.holdings(stored)
 	var best history.Holding
 	for _, s := range states {
 		if isNewer(s.Newest, best.Newest) {
@@ -44,7 +44,7 @@ func (ar *storedBackups) checkStores(stored *storedHistory) (checks []message.Fi
 		detail := fmt.Sprintf(format, args...) + fmt.Sprintf("; %s has %s, the newest of %s",
 			best.Name, catalog.Count(best.Backups, "backup"), stamp(best.Newest.Time))
 		checks = append(checks, message.Finding{Name: "stores", Severity: message.Warning, What: detail})
-		ar.warnIfUnseen(detail)
+		sb.warnIfUnseen(detail)
 	}
 	missing := stored.newestMissing(best.Newest.Time)
 	for _, s := range states {
@@ -59,7 +59,7 @@ func (ar *storedBackups) checkStores(stored *storedHistory) (checks []message.Fi
 			warn("store %s is empty (is it mounted, with the right path or bucket?)", s.Name)
 			if missing != "" {
 				doubts = append(doubts, fmt.Sprintf("store %s is empty, and %s is in no other", s.Name, missing))
-			} else if s.State == history.StoreEmpty && stored.isOverdue(best.Newest.Time, ar.Now()) {
+			} else if s.State == history.StoreEmpty && stored.isOverdue(best.Newest.Time, sb.Now()) {
 				doubts = append(doubts, fmt.Sprintf("store %s is empty", s.Name))
 			}
 		case isNewer(best.Newest, s.Newest):

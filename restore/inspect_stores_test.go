@@ -157,7 +157,7 @@ func TestBackupShowsNewWrites(t *testing.T) {
 		imported := catalog.Snapshot{ID: "import", Line: "imported", Time: started, Revision: 99}
 		o := &Options{Repository: withBackups{snaps: []catalog.Snapshot{imported, b}}, Now: time.Now}
 		x := &execution{parts: restorationOf(o).parts, plan: plan}
-		witness, err := x.recheck().findNewWrites(t.Context(), nil)
+		witness, err := x.findNewWrites(t.Context(), nil)
 		got := ""
 		if witness != nil {
 			got = witness.Name

@@ -19,11 +19,11 @@ import (
 
 // planAgents asks the agents for their state, and for the keys that they know better than the source does. oldMembers
 // are those of the source; they can be nil.
-func (ro *roster) planAgents(ctx context.Context, stored func() *history.History, plan *Plan,
+func (as *agentSet) planAgents(ctx context.Context, stored func() *history.History, plan *Plan,
 	p *preparedFile, oldMembers []catalog.Member) (err error) {
-	index, discovered := p.index, ro.discoverAgents(p.index)
-	fenced := describeFenced(oldMembers, ro.answers.Fenced)
-	asked := slices.Concat(ro.remindAgents(ctx, stored, plan, slices.Concat(ro.Agents, discovered), fenced), p.found)
+	index, discovered := p.index, as.discoverAgents(p.index)
+	fenced := describeFenced(oldMembers, as.answers.Fenced)
+	asked := slices.Concat(as.remindAgents(ctx, stored, plan, slices.Concat(as.Agents, discovered), fenced), p.found)
 	if plan.Gate, err = agents.Gate(ctx, asked, index.Keys, nil); err != nil {
 		return err
 	}
@@ -36,8 +36,8 @@ func (ro *roster) planAgents(ctx context.Context, stored func() *history.History
 		b.Served = plan.Request.ReplaceHealthy || plan.Kind == PlanRollback
 		plan.Gate[name] = b
 	}
-	ro.warnUnasked(plan.Gate)
-	held := ro.heldAgents(plan)
+	as.warnUnasked(plan.Gate)
+	held := as.heldAgents(plan)
 	if len(held) == 0 {
 		return nil
 	}
@@ -46,7 +46,7 @@ func (ro *roster) planAgents(ctx context.Context, stored func() *history.History
 		return nil
 	}
 	seeds := make([]agents.Seed, len(held))
-	all := ro.agentOptions()
+	all := as.agentOptions()
 	all.Source, all.SourceTime = index, plan.Source.Time
 	if e := plan.Effect; e != nil {
 		all.Undoes = !e.IsClean()
@@ -54,7 +54,7 @@ func (ro *roster) planAgents(ctx context.Context, stored func() *history.History
 		all.ReplacedIsOutdated = plan.lacksWitness()
 	}
 	if plan.Gate[held[0].Name].Served {
-		if c, err := ro.Connect(clientURLs(ro.targets())); err == nil { // else it is unknown
+		if c, err := as.Connect(clientURLs(as.targets())); err == nil { // else it is unknown
 			defer func() { _ = c.Close() }() // only reads
 			all.Replaced = c
 		}
@@ -94,19 +94,19 @@ func describeFenced(members []catalog.Member, fenced []string) (machines []strin
 }
 
 // refuseUnheld returns the refusals for programs that no agent holds, and that the source may give an outdated primary.
-func (ro *roster) refuseUnheld(plan *Plan, source agents.Reader) []agents.Refusal {
+func (as *agentSet) refuseUnheld(plan *Plan, source agents.Reader) []agents.Refusal {
 	// A copy has none of these programs, and a live drill installs the last state.
-	if ro.Finder == nil || ro.Sandbox || ro.Elsewhere != nil || plan.Live != nil {
+	if as.Finder == nil || as.Sandbox || as.Elsewhere != nil || plan.Live != nil {
 		return nil
 	}
-	return ro.Finder.Refusals(source, plan.lastState, ro.answers.AcceptUnverified)
+	return as.Finder.Refusals(source, plan.lastState, as.answers.AcceptUnverified)
 }
 
 // warnUnasked prints the warnings of the first agents if no one sees the plan.
-func (ro *roster) warnUnasked(gate map[string]agents.Baseline) {
+func (as *agentSet) warnUnasked(gate map[string]agents.Baseline) {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(gate)), func(n string) bool { return len(gate[n].Warnings) == 0 })
 	for _, name := range names[:min(len(names), fewAgents)] {
-		ro.warnIfUnseen(name + ": " + strings.Join(gate[name].Warnings, ". "))
+		as.warnIfUnseen(name + ": " + strings.Join(gate[name].Warnings, ". "))
 	}
 }
 
@@ -152,12 +152,12 @@ func valueOf(source agents.Reader, key string) []byte {
 }
 
 // checkSettings fails a new plan that would ignore settings of the operator.
-func (ro *roster) checkSettings(plan *Plan) (checks []message.Finding) {
+func (as *agentSet) checkSettings(plan *Plan) (checks []message.Finding) {
 	var held []string
-	for _, c := range ro.heldAgents(plan) {
+	for _, c := range as.heldAgents(plan) {
 		held = append(held, c.Name)
 	}
-	for _, scope := range ro.unusedSettings(plan) {
+	for _, scope := range as.unusedSettings(plan) {
 		checks = append(checks, message.Finding{Name: "settings", Severity: message.Critical,
 			What: fmt.Sprintf("--patroni-config %s "+
 				"would not be used: correct the scope, or leave the flag out. The restore holds %s", scope,
@@ -168,14 +168,14 @@ func (ro *roster) checkSettings(plan *Plan) (checks []message.Finding) {
 
 // checkPrimaries warns of each agent whose primary will step down in a live drill, and returns their names. It fails an
 // agent that cannot be held. gate can be nil.
-func (ro *roster) checkPrimaries(ctx context.Context, asked []agents.Configured, gate map[string]agents.Baseline) (
+func (as *agentSet) checkPrimaries(ctx context.Context, asked []agents.Configured, gate map[string]agents.Baseline) (
 	checks []message.Finding, unkept []string, err error) {
-	c, err := ro.Connect(clientURLs(ro.targets()))
+	c, err := as.Connect(clientURLs(as.targets()))
 	if err != nil {
-		return nil, nil, fmt.Errorf("connect to cluster %s: %w", ro.Cluster, err)
+		return nil, nil, fmt.Errorf("connect to cluster %s: %w", as.Cluster, err)
 	}
 	defer func() { _ = c.Close() }() // only reads
-	keepers := keepersOf(ro.Agents)
+	keepers := keepersOf(as.Agents)
 	for _, a := range asked {
 		why := ""
 		if k, ok := keepers[a.Name]; ok {
@@ -225,15 +225,15 @@ func checkDemotions(asked []agents.Configured, gate map[string]agents.Baseline,
 }
 
 // planPrimaries adds to the plan which primaries may step down while etcd is away.
-func (ro *roster) planPrimaries(ctx context.Context, plan *Plan, source agents.Reader) (err error) {
+func (as *agentSet) planPrimaries(ctx context.Context, plan *Plan, source agents.Reader) (err error) {
 	var checks []message.Finding
 	if plan.Live == nil {
-		checks = checkDemotions(ro.agentsOf(plan), plan.Gate, source)
+		checks = checkDemotions(as.agentsOf(plan), plan.Gate, source)
 	} else {
-		checks, plan.Live.Unkept, err = ro.checkPrimaries(ctx, ro.agentsOf(plan), plan.Gate)
+		checks, plan.Live.Unkept, err = as.checkPrimaries(ctx, as.agentsOf(plan), plan.Gate)
 	}
 	for _, c := range checks {
-		ro.warnIfUnseen(c.What)
+		as.warnIfUnseen(c.What)
 	}
 	plan.Checks = append(plan.Checks, checks...)
 	return err

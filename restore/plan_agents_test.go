@@ -18,7 +18,7 @@ func (l *lastLine) Say(format string, args ...any) { l.text = fmt.Sprintf(format
 // With --yes no one sees the plan, and Patroni rewinds a node before the report is there.
 func TestWarningsWithoutAQuestion(t *testing.T) {
 	var said lastLine
-	restorationOf(&Options{Progress: &said}).roster.warnUnasked(map[string]agents.Baseline{
+	restorationOf(&Options{Progress: &said}).agentSet.warnUnasked(map[string]agents.Baseline{
 		"main": {Warnings: []string{"copy a"}}, "other": {}})
 	if said.text != "warning: main: copy a" {
 		t.Errorf("the last line is %q", said.text)

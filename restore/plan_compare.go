@@ -22,7 +22,7 @@ import (
 // This file compares what a plan installs with the newest state that is known of the cluster.
 
 // compareWithKnown adds the comparison to the facts, and its loss to the plan. path is the file of db.
-func (pl *planner) compareWithKnown(ctx context.Context, plan *Plan, g *groundwork, path string,
+func (pl *planner) compareWithKnown(ctx context.Context, plan *Plan, g *planInputs, path string,
 	db *history.Database) error {
 	if pl.Elsewhere != nil || pl.Sandbox || g.src.Kind == FromEmpty || plan.Live != nil { // nothing is lost
 		return nil
@@ -33,7 +33,7 @@ func (pl *planner) compareWithKnown(ctx context.Context, plan *Plan, g *groundwo
 	}
 	defer file.Close()
 	c := pl.sources.newComparison(g, dbfile.State{File: file, Revision: db.Whole.Revision})
-	c.selected, c.timing = pl.roster.selection(), pl.measureTiming(g)
+	c.selected, c.timing = pl.agentSet.selection(), pl.measureTiming(g)
 	var newest *dbfile.Index
 	g.facts.Comparison, newest = c.gatherFacts(ctx, plan, db)
 	if cause := context.Cause(ctx); cause != nil {
@@ -114,15 +114,15 @@ func (c comparison) findStoredDoubts(ctx context.Context, known knownState) (dou
 }
 
 // newDataRule returns which leased keys of some states are data, by the configuration and by the answers of a run.
-func (r *call) newDataRule(a Answers, timing agents.Timing, states ...agents.Reader) agents.DataRule {
-	o := r.agentOptionsWith(r.Answers)
+func (c *call) newDataRule(a Answers, timing agents.Timing, states ...agents.Reader) agents.DataRule {
+	o := c.agentOptionsWith(c.Answers)
 	o.KeepLeased, o.DropLeased, o.Timing = a.KeepLeased, a.DropLeased, timing
-	return agents.NewDataRule(r.Agents, o, states...)
+	return agents.NewDataRule(c.Agents, o, states...)
 }
 
 // keeps returns whether a key keeps its lease, by the configuration and by the answers of a run.
-func (r *call) keeps(a Answers) func(key string) bool {
-	o := r.agentOptionsWith(r.Answers)
+func (c *call) keeps(a Answers) func(key string) bool {
+	o := c.agentOptionsWith(c.Answers)
 	o.KeepLeased, o.DropLeased = a.KeepLeased, a.DropLeased
 	return func(key string) bool {
 		_, kept := o.Keeps(key)
@@ -133,14 +133,14 @@ func (r *call) keeps(a Answers) func(key string) bool {
 // A comparison finds the state with which a source is compared.
 type comparison struct {
 	*sourceFinder
-	*groundwork
+	*planInputs
 	own      dbfile.State  // all that the source has
 	selected dbfile.Select // the keys for the index of a state that is opened
 	timing   agents.Timing // of the source
 }
 
-func (sf *sourceFinder) newComparison(g *groundwork, own dbfile.State) comparison {
-	return comparison{sourceFinder: sf, groundwork: g, own: own}
+func (sf *sourceFinder) newComparison(g *planInputs, own dbfile.State) comparison {
+	return comparison{sourceFinder: sf, planInputs: g, own: own}
 }
 
 // A knownState is the newest state of the cluster that can be read.
@@ -191,13 +191,13 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 	if len(disks) > 0 && (c.src.Kind != "survivor" || c.src.ID != disks[0].Name) {
 		m := c.src.from.Manifest
 		if m == nil || disks[0].MayExceed(*c.facts.Source.Backup) || !c.history.descendsFrom(*m, disks[0]) {
-			best := *c.groundwork
+			best := *c.planInputs
 			best.src = c.disks.survivorSource(c.history, disks[0], disks)
 			known, err := c.open(ctx, best.src)
 			c.o.noteDamage(disks[0].Name, err)
 			c.o.hasSalvagedProbe = err == nil && best.src.isSalvaged
 			if err == nil && c.At+c.From != "" && c.src.Kind != "survivor" {
-				c.groundwork = &best
+				c.planInputs = &best
 				known.doubt = c.compareStopped(ctx, known)
 			}
 			return known, err
@@ -226,7 +226,7 @@ func (c comparison) describeUncompared(revision int64) (doubt string) {
 			note(s.Time, s.Revision, "backup %s has revision %d, and was not compared", s.ID)
 		}
 	}
-	last := findLastRestore(c.groundwork)
+	last := findLastRestore(c.planInputs)
 	note(last.Started, last.TargetRevision, "restore %s opened revision %d, which was not compared", last.Run)
 	for _, run := range c.history.runs {
 		switch {

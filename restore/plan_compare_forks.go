@@ -57,7 +57,7 @@ func (c comparison) gatherForkFacts(whole dbfile.Report, disks []history.Disk) d
 		facts.SplitOff[d.Name] = c.o.isSplitOff(d.Name)
 	}
 
-	restored := findLastRestore(c.groundwork).Source
+	restored := findLastRestore(c.planInputs).Source
 	if restored.Kind != "" {
 		facts.Restored = &restored.Revision
 	}

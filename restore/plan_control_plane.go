@@ -22,7 +22,7 @@ import (
 
 // compareControlPlane compares a state of Kubernetes with the certificates and keys of the hosts or, in a sandbox, with
 // the stored ones. It adds its checks to the plan. path is the file that report describes.
-func (pl *planner) compareControlPlane(ctx context.Context, plan *Plan, g *groundwork, path string,
+func (pl *planner) compareControlPlane(ctx context.Context, plan *Plan, g *planInputs, path string,
 	report dbfile.Report) ([]agents.Refusal, error) {
 	if pl.Sandbox {
 		stored, err := pl.tryStoredKeys(ctx, g, path, report)
@@ -210,7 +210,7 @@ type storedKeys struct {
 }
 
 // tryStoredKeys decrypts a state with the files of the nearest backup. path is the file that report describes.
-func (pl *planner) tryStoredKeys(ctx context.Context, g *groundwork, path string, report dbfile.Report) (
+func (pl *planner) tryStoredKeys(ctx context.Context, g *planInputs, path string, report dbfile.Report) (
 	k storedKeys, _ error) {
 	prefix := kube.FindPrefix(report.Index)
 	if prefix == "" {

@@ -29,8 +29,8 @@ const Bump = catalog.RestoreRaise
 // A preparer turns a source into the database on which every member starts.
 type preparer struct {
 	*call
-	spool  *spool
-	roster *roster
+	spool    *spool
+	agentSet *agentSet
 }
 
 // A preparedFile is the database of a run in the spool.
@@ -105,7 +105,7 @@ func (pr *preparer) decideKeys(plan *Plan, index *dbfile.Index) (agents.Decision
 	opt := pr.agentOptions()
 	opt.Baselines, opt.Seeded = plan.Gate, plan.Source.Keys
 	opt.OpenPaused = opt.OpenPaused || plan.Source.Kind == FromEmpty // it has no members, and they are waited for
-	d, err := plan.decideLeased(plan.readerOf(index), pr.roster.agentsOf(plan), opt)
+	d, err := plan.decideLeased(plan.readerOf(index), pr.agentSet.agentsOf(plan), opt)
 	if err != nil {
 		return d, err
 	}
@@ -233,7 +233,7 @@ func (pr *preparer) openInSpool(ctx context.Context, run string, src *databaseSo
 			"or choose another spool_dir%s", pr.SpoolDir, catalog.Size(free), catalog.Size(src.from.Size),
 			archive.MoveAdvice(pr.SpoolDir)))
 	}
-	selected := pr.roster.selection()
+	selected := pr.agentSet.selection()
 	selected.Suffixes = append(selected.Suffixes, kube.ClusterMarker)
 	db, err := history.Open(ctx, history.Point{Source: src.from, Revision: src.Revision, Past: src.Past}, f,
 		history.OpenOptions{Progress: pr.Progress, Select: selected})

@@ -27,8 +27,8 @@ type gatherer struct {
 	disks   *diskReader
 }
 
-// A groundwork is what is known for a plan.
-type groundwork struct {
+// planInputs are what is known for a plan.
+type planInputs struct {
 	history *storedHistory
 	o       *observation
 	src     *databaseSource // nil until it is chosen
@@ -41,8 +41,8 @@ type groundwork struct {
 }
 
 // gather loads the stores and probes the members at the same time, and then asks the members that are not configured.
-func (ga *gatherer) gather(ctx context.Context) (*groundwork, error) {
-	g := &groundwork{}
+func (ga *gatherer) gather(ctx context.Context) (*planInputs, error) {
+	g := &planInputs{}
 	group, both := errgroup.WithContext(ctx)
 	group.Go(func() (err error) {
 		g.history, err = ga.archive.loadStores(both)
@@ -88,7 +88,7 @@ func (ga *gatherer) describeStored(h *storedHistory, src *databaseSource) *histo
 }
 
 // describeAlternative returns a backup with all that an offer of it needs.
-func (ga *gatherer) describeAlternative(ctx context.Context, g *groundwork, s catalog.Snapshot) history.Backup {
+func (ga *gatherer) describeAlternative(ctx context.Context, g *planInputs, s catalog.Snapshot) history.Backup {
 	b := listedBackup(s)
 	if m, err := g.history.Manifest(ctx, s); err == nil { // else the command that is offered reports it
 		b = ga.archive.backupOf(m)
@@ -98,7 +98,7 @@ func (ga *gatherer) describeAlternative(ctx context.Context, g *groundwork, s ca
 }
 
 // addLatest adds the latest stored state, and those of snaps that can be better.
-func (ga *gatherer) addLatest(ctx context.Context, g *groundwork, latest *databaseSource, snaps []catalog.Snapshot) {
+func (ga *gatherer) addLatest(ctx context.Context, g *planInputs, latest *databaseSource, snaps []catalog.Snapshot) {
 	stores, chosen, m := &g.facts.Stores, latest.from.Backup, *latest.from.Manifest
 	stores.Latest = ga.describeStored(g.history, latest)
 	stores.Latest.Foreign = ga.describeForeign(ctx, g, history.ClusterOfBackup(m), chosen.Line) != ""
@@ -139,7 +139,7 @@ func (ga *gatherer) addLatest(ctx context.Context, g *groundwork, latest *databa
 
 // addAcknowledged adds what was acknowledged since the earlier backups. These backups can be older than
 // the day that addDeletion searches.
-func (ga *gatherer) addAcknowledged(ctx context.Context, g *groundwork) {
+func (ga *gatherer) addAcknowledged(ctx context.Context, g *planInputs) {
 	earlier := g.facts.Stores.Earlier
 	if len(earlier) == 0 {
 		return
@@ -151,7 +151,7 @@ func (ga *gatherer) addAcknowledged(ctx context.Context, g *groundwork) {
 }
 
 // addAmbiguity adds the states that --at can mean.
-func (ga *gatherer) addAmbiguity(ctx context.Context, g *groundwork, e *history.AmbiguityError) {
+func (ga *gatherer) addAmbiguity(ctx context.Context, g *planInputs, e *history.AmbiguityError) {
 	g.facts.Ambiguity = &decide.Ambiguity{What: e.What, Risk: e.Risk}
 	for _, r := range e.Readings {
 		reading := decide.Reading{Choice: r.Choice}
@@ -163,7 +163,7 @@ func (ga *gatherer) addAmbiguity(ctx context.Context, g *groundwork, e *history.
 }
 
 // addCompetingDisks adds the disks that a restore can choose, and what the stores know of them.
-func (g *groundwork) addCompetingDisks(disks []history.Disk) {
+func (g *planInputs) addCompetingDisks(disks []history.Disk) {
 	g.facts.Disks, g.facts.DisksCompete = disks, true
 	stores := &g.facts.Stores
 	current, _ := catalog.Current(g.history.Lines)
@@ -178,7 +178,7 @@ func (g *groundwork) addCompetingDisks(disks []history.Disk) {
 }
 
 // addSource adds the chosen source, as far as it is known before its database is fetched.
-func (ga *gatherer) addSource(ctx context.Context, g *groundwork) {
+func (ga *gatherer) addSource(ctx context.Context, g *planInputs) {
 	src := g.src
 	g.facts.Source = &decide.Source{
 		Kind: decide.SourceKind(src.Kind), ID: src.ID, Revision: src.Revision, Past: src.Past, Text: src.from.String(),
@@ -195,7 +195,7 @@ func (ga *gatherer) addSource(ctx context.Context, g *groundwork) {
 }
 
 // describeLastRestore returns the last restore that has opened a cluster, or nil.
-func (g *groundwork) describeLastRestore() *decide.PastRestore {
+func (g *planInputs) describeLastRestore() *decide.PastRestore {
 	last := findLastRestore(g)
 	if last.Run == "" {
 		return nil
@@ -219,7 +219,7 @@ func (g *groundwork) describeLastRestore() *decide.PastRestore {
 
 // findLastRestore returns the last restore that has opened a cluster, or a zero report. Only the hosts know of a
 // restore whose record no store has accepted.
-func findLastRestore(g *groundwork) (last Report) {
+func findLastRestore(g *planInputs) (last Report) {
 	for _, run := range g.history.runs {
 		var report Report
 		if run.Kind == catalog.RestoreRecords && run.Seen != nil && run.Started.After(last.Started) &&
@@ -276,7 +276,7 @@ func (ga *gatherer) findMembers(ctx context.Context, history *storedHistory, o *
 }
 
 // addDeletion adds the open mass deletion that the stores show, if the source is of this cluster's current line.
-func (ga *gatherer) addDeletion(ctx context.Context, g *groundwork) {
+func (ga *gatherer) addDeletion(ctx context.Context, g *planInputs) {
 	if ga.Sandbox || g.src == nil || g.src.Kind == FromEmpty {
 		return
 	}
@@ -316,7 +316,7 @@ func (fl *fleet) countKeys(ctx context.Context, endpoint string) (etcd.KeyCount,
 }
 
 // continueDeletion follows the keys from the end of the stores to the newest known state.
-func (g *groundwork) continueDeletion(ctx context.Context, known knownState) {
+func (g *planInputs) continueDeletion(ctx context.Context, known knownState) {
 	if g.deletions == nil || known.forked != "" || known.clusterID != g.src.from.ClusterID {
 		return
 	}
@@ -325,7 +325,7 @@ func (g *groundwork) continueDeletion(ctx context.Context, known knownState) {
 }
 
 // checkDeletion returns a warning if the search for mass deletions was incomplete.
-func (g *groundwork) checkDeletion() []message.Finding {
+func (g *planInputs) checkDeletion() []message.Finding {
 	if g.deletionErr == nil {
 		return nil
 	}

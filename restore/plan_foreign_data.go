@@ -20,7 +20,7 @@ func (s *databaseSource) listsMembers() bool {
 
 // addForeign adds to the facts whether the source, which lists these members, is another cluster's. If they share no
 // address with the configured ones, it compares them with those on the members' disks and in the backups.
-func (ga *gatherer) addForeign(ctx context.Context, g *groundwork, members []history.Member) {
+func (ga *gatherer) addForeign(ctx context.Context, g *planInputs, members []history.Member) {
 	src := g.src
 	c := history.Cluster{Where: "in file " + src.ID, Members: members}
 	switch src.Kind {
@@ -35,7 +35,7 @@ func (ga *gatherer) addForeign(ctx context.Context, g *groundwork, members []his
 
 // describeForeign returns what shows that a copy is of another cluster, or "". It then adds this cluster's own newest
 // backup to the facts.
-func (ga *gatherer) describeForeign(ctx context.Context, g *groundwork, c history.Cluster, line string) string {
+func (ga *gatherer) describeForeign(ctx context.Context, g *planInputs, c history.Cluster, line string) string {
 	if ga.OtherCluster || ga.Elsewhere != nil || ga.Sandbox {
 		return ""
 	}

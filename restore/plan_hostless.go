@@ -11,9 +11,9 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// A courier takes the place of the hosts and of their configuration. Each method is called once, in this order, and
-// its error ends the plan.
-type courier interface {
+// A hostlessTarget takes the place of the hosts and of their configuration. Each method is called once, in this order,
+// and its error ends the plan.
+type hostlessTarget interface {
 	// ChooseMembers returns the members of the new cluster. ofSource are those that the source lists, and newest those
 	// of the newest backup. Both can be empty. Several peer URLs of a member are joined by commas.
 	ChooseMembers(ctx context.Context, ofSource, newest []catalog.Member) ([]hostapi.Member, error)
@@ -24,18 +24,18 @@ type courier interface {
 }
 
 // planHostless is [planner.planOn] with the stores as the only source of facts.
-func (pl *planner) planHostless(ctx context.Context, plan *Plan, c courier) (*preparedFile, error) {
+func (pl *planner) planHostless(ctx context.Context, plan *Plan, c hostlessTarget) (*preparedFile, error) {
 	defer pl.spool.closeProbe()
 	history, err := pl.archive.loadStores(ctx)
 	if err != nil {
 		return nil, err
 	}
-	g := &groundwork{history: history, o: &observation{}}
+	g := &planInputs{history: history, o: &observation{}}
 	g.facts = decide.Facts{Now: pl.Now(), Stores: decide.Stores{Lines: history.Lines}}
 	plan.Bump += decide.UnrecordedRaise(history.Snaps, pl.Now())
 
 	// If a manifest lists the members, a refusal about them costs no download.
-	p, db, err := pl.openSource(ctx, plan, g, func(g *groundwork) (*databaseSource, error) {
+	p, db, err := pl.openSource(ctx, plan, g, func(g *planInputs) (*databaseSource, error) {
 		src, err := pl.sources.chooseSource(ctx, g)
 		if err != nil || !src.listsMembers() {
 			return src, err
@@ -59,8 +59,8 @@ func (pl *planner) planHostless(ctx context.Context, plan *Plan, c courier) (*pr
 
 // completeHostless adds the members and agents that only the database shows, and completes the plan with its
 // prediction.
-func (pl *planner) completeHostless(ctx context.Context, plan *Plan, g *groundwork, p *preparedFile,
-	db *history.Database, c courier) (err error) {
+func (pl *planner) completeHostless(ctx context.Context, plan *Plan, g *planInputs, p *preparedFile,
+	db *history.Database, c hostlessTarget) (err error) {
 	if !g.src.listsMembers() {
 		var listed []catalog.Member
 		for _, m := range db.State.Members {
@@ -83,7 +83,7 @@ func (pl *planner) completeHostless(ctx context.Context, plan *Plan, g *groundwo
 }
 
 // readNewestMembers returns the members in the newest backup of this cluster, or nil if that cannot be read.
-func (pl *planner) readNewestMembers(ctx context.Context, g *groundwork) []catalog.Member {
+func (pl *planner) readNewestMembers(ctx context.Context, g *planInputs) []catalog.Member {
 	m := pl.gatherer.newestOwnManifest(ctx, g.history, g.o, time.Time{})
 	if m == nil {
 		return nil

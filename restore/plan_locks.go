@@ -17,7 +17,7 @@ import (
 // This file is about the leases and locks that clients hold in etcd, not about the lock of a run on its hosts.
 
 // planLeases fixes the age of a new plan's source, and the downtime.
-func (pl *planner) planLeases(plan *Plan, g *groundwork) {
+func (pl *planner) planLeases(plan *Plan, g *planInputs) {
 	plan.Leases = &leasePlan{}
 	if plan.Live == nil { // a live drill restores the state at the stop, not that of its backup
 		plan.Leases.Timing = pl.measureTiming(g)
@@ -25,7 +25,7 @@ func (pl *planner) planLeases(plan *Plan, g *groundwork) {
 }
 
 // measureTiming returns the timing of a restore that begins now.
-func (pl *planner) measureTiming(g *groundwork) agents.Timing {
+func (pl *planner) measureTiming(g *planInputs) agents.Timing {
 	written, checkpointed := g.src.writtenAt(), g.src.writtenAt()
 	if g.src.Past {
 		checkpointed = g.src.from.Backup.Time

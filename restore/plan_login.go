@@ -12,7 +12,7 @@ import (
 // needsLogin reports whether a plan is useless without a login to its cluster. Without hosts, the data dirs work
 // without a proof, unless they hold agents.
 func (pl *planner) needsLogin(plan *Plan) bool {
-	return !pl.isHostless || pl.answers.SetPassword || len(pl.roster.heldAgents(plan)) > 0
+	return !pl.isHostless || pl.answers.SetPassword || len(pl.agentSet.heldAgents(plan)) > 0
 }
 
 // checkStoredLogin returns a failed check if no user is configured and the manifest shows that the restored cluster

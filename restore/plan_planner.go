@@ -30,7 +30,7 @@ type planner struct {
 	spool    *spool
 	fleet    *fleet
 	archive  *storedBackups
-	roster   *roster
+	agentSet *agentSet
 	disks    *diskReader
 	gatherer *gatherer
 	sources  *sourceFinder
@@ -63,9 +63,9 @@ func (pl *planner) newPlan(kind PlanKind) (Plan, error) {
 	return plan, nil
 }
 
-// A chooser returns the source of a plan, and adds its facts to the groundwork. Its error may contain the [Refusal]s of
+// A chooser returns the source of a plan, and adds its facts to the planInputs. Its error may contain the [Refusal]s of
 // other packages.
-type chooser func(*groundwork) (*databaseSource, error)
+type chooser func(*planInputs) (*databaseSource, error)
 
 // spoolName returns the name of a new plan's files in the spool. A plan that is only shown leaves those of its run
 // alone.
@@ -100,7 +100,7 @@ func (pl *planner) planOn(ctx context.Context, plan *Plan, choose chooser) (*pre
 }
 
 // completePlan compares the open database of the source with all that is known, and prepares it for the new members.
-func (pl *planner) completePlan(ctx context.Context, plan *Plan, g *groundwork, p *preparedFile,
+func (pl *planner) completePlan(ctx context.Context, plan *Plan, g *planInputs, p *preparedFile,
 	db *history.Database) error {
 	plan.Source = g.src.Source // fetching may have added to it
 	plan.Source.Revision = db.State.Revision
@@ -127,7 +127,7 @@ func (pl *planner) completePlan(ctx context.Context, plan *Plan, g *groundwork, 
 
 // openSource chooses the source, and opens its database. Only that shows the revision of a disk with all of its log. If
 // it is behind the stores, the source is chosen again with this knowledge, at most once for each disk.
-func (pl *planner) openSource(ctx context.Context, plan *Plan, g *groundwork, choose chooser) (*preparedFile,
+func (pl *planner) openSource(ctx context.Context, plan *Plan, g *planInputs, choose chooser) (*preparedFile,
 	*history.Database, error) {
 	blank, gathered := *plan, g.facts
 	for {
@@ -154,7 +154,7 @@ func (pl *planner) openSource(ctx context.Context, plan *Plan, g *groundwork, ch
 
 // planSource chooses the source. It makes all checks and refusals that need only the stores' manifests, the
 // configuration and the state of the hosts.
-func (pl *planner) planSource(ctx context.Context, plan *Plan, g *groundwork, choose chooser) (err error) {
+func (pl *planner) planSource(ctx context.Context, plan *Plan, g *planInputs, choose chooser) (err error) {
 	stored, o := g.history, g.o
 	if err := pl.fleet.refuseBusy(o, plan.Kind, plan.Run, plan.Ends); err != nil {
 		return err
@@ -265,7 +265,7 @@ type databaseFindings struct {
 }
 
 // checkDatabase adds the checks that need the database to the plan, and returns the refusals.
-func (pl *planner) checkDatabase(ctx context.Context, plan *Plan, g *groundwork, p *preparedFile,
+func (pl *planner) checkDatabase(ctx context.Context, plan *Plan, g *planInputs, p *preparedFile,
 	report dbfile.Report) (found databaseFindings, err error) {
 	// The agents are asked only now, because the backup may contain their addresses.
 	stored := func() *history.History { return g.history.loaded }
@@ -273,11 +273,11 @@ func (pl *planner) checkDatabase(ctx context.Context, plan *Plan, g *groundwork,
 	if g.src.listsMembers() {
 		oldMembers = g.src.from.Manifest.Members
 	}
-	if err := pl.roster.planAgents(ctx, stored, plan, p, oldMembers); err != nil {
+	if err := pl.agentSet.planAgents(ctx, stored, plan, p, oldMembers); err != nil {
 		return found, err
 	}
-	plan.Checks = append(plan.Checks, pl.roster.checkSettings(plan)...)
-	if err := pl.roster.planPrimaries(ctx, plan, p.index); err != nil {
+	plan.Checks = append(plan.Checks, pl.agentSet.checkSettings(plan)...)
+	if err := pl.agentSet.planPrimaries(ctx, plan, p.index); err != nil {
 		return found, err
 	}
 	if found.unfit, err = pl.compareControlPlane(ctx, plan, g, p.path, report); err != nil {
@@ -303,14 +303,14 @@ func (pl *planner) checkDatabase(ctx context.Context, plan *Plan, g *groundwork,
 }
 
 // planDatabase makes the checks and refusals that need the database, and prepares it for the new members.
-func (pl *planner) planDatabase(ctx context.Context, plan *Plan, g *groundwork, p *preparedFile,
+func (pl *planner) planDatabase(ctx context.Context, plan *Plan, g *planInputs, p *preparedFile,
 	report dbfile.Report) error {
 	found, err := pl.checkDatabase(ctx, plan, g, p, report)
 	if err != nil {
 		return err
 	}
 	d := found.keys
-	refusals := slices.Concat(found.unfit, d.Refusals, pl.roster.refuseUnheld(plan, p.index))
+	refusals := slices.Concat(found.unfit, d.Refusals, pl.agentSet.refuseUnheld(plan, p.index))
 	if err := obstacles(plan.Checks, found.decision, refusals...); err != nil {
 		return err
 	}

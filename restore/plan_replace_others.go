@@ -18,8 +18,8 @@ import (
 
 // This file has what the plan of a replacement needs to know of the other members.
 
-// othersPatience limits the wait for their hosts, without which a member can still be replaced.
-const othersPatience = 20 * time.Second
+// othersTimeout limits the wait for their hosts, without which a member can still be replaced.
+const othersTimeout = 20 * time.Second
 
 // inspectOthers inspects the hosts of the other members that serve. It returns a check for each that does not answer.
 func (pl *planner) inspectOthers(ctx context.Context,
@@ -28,7 +28,7 @@ func (pl *planner) inspectOthers(ctx context.Context,
 		return !slices.Contains(o.healthy, m.ClientURL)
 	})
 	found, errs := make([]hostapi.State, len(others)), make([]error, len(others))
-	ctx, cancel := timeout.Limit(ctx, othersPatience, errors.New("its host has not answered in time"))
+	ctx, cancel := timeout.Limit(ctx, othersTimeout, errors.New("its host has not answered in time"))
 	defer cancel()
 	_ = each(ctx, others, func(ctx context.Context, i int, m hostapi.Placed) error {
 		found[i], errs[i] = m.On.Inspect(ctx, hostapi.InspectRequest{Member: m.Member, Deep: true})

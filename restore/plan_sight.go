@@ -8,12 +8,12 @@ import (
 )
 
 // describeSight returns what a plan has seen of the stores, or nil if it has seen them all.
-func (ar *storedBackups) describeSight(stored *storedHistory, plan *Plan) *catalog.Sight {
-	if ar.Sandbox || ar.Elsewhere != nil { // the run replaces no history of these stores
+func (sb *storedBackups) describeSight(stored *storedHistory, plan *Plan) *catalog.Sight {
+	if sb.Sandbox || sb.Elsewhere != nil { // the run replaces no history of these stores
 		return nil
 	}
 
-	stores := ar.holdings(stored)
+	stores := sb.holdings(stored)
 	unseen := slices.Concat(stores.Names(history.StoreUnreachable), stores.Names(history.StoreObscured),
 		stores.Names(history.StoreEmpty), stores.Names(history.StoreNew))
 	if len(unseen) == 0 && stored.captured.Err != nil {

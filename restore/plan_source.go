@@ -29,7 +29,7 @@ type sourceFinder struct {
 
 // chooseSource returns the source that --from, --at and --before name, else the freshest of backups and survivors. The
 // facts about the other sources are added to g.
-func (sf *sourceFinder) chooseSource(ctx context.Context, g *groundwork) (src *databaseSource, err error) {
+func (sf *sourceFinder) chooseSource(ctx context.Context, g *planInputs) (src *databaseSource, err error) {
 	history, o := g.history, g.o
 	kind, name, _ := strings.Cut(sf.From, ":")
 	switch {
@@ -78,7 +78,7 @@ func fileSource(path string) (*databaseSource, error) {
 
 // chooseStored returns the state that --at or --before names, or else the latest one, whose alternatives it adds to g.
 // store limits the backups to one store; it can be empty.
-func (sf *sourceFinder) chooseStored(ctx context.Context, g *groundwork, store string) (*databaseSource, error) {
+func (sf *sourceFinder) chooseStored(ctx context.Context, g *planInputs, store string) (*databaseSource, error) {
 	src, err := sf.resolve(ctx, g.history, g.o, store, nil)
 	if src == nil {
 		return nil, err
@@ -88,7 +88,7 @@ func (sf *sourceFinder) chooseStored(ctx context.Context, g *groundwork, store s
 }
 
 // addStored adds the facts about a stored state to g. err is the refusal with which it was resolved, or nil.
-func (sf *sourceFinder) addStored(ctx context.Context, g *groundwork, src *databaseSource, store string, err error) {
+func (sf *sourceFinder) addStored(ctx context.Context, g *planInputs, src *databaseSource, store string, err error) {
 	if writers, ok := errors.AsType[*history.WritersError](err); ok { // other stored states would be offered blindly
 		g.facts.Stores.Writers, g.facts.Stores.OwnRevision = &writers.Refusal, writers.Reached
 		g.facts.Stores.Latest = sf.gatherer.describeStored(g.history, src)
@@ -171,7 +171,7 @@ func describeProof(s catalog.Snapshot) string {
 
 // chooseFreshest returns the newest backup or the best disk, whichever has more. Only backups count while the cluster
 // serves. If a state was asked for, it is resolved instead.
-func (sf *sourceFinder) chooseFreshest(ctx context.Context, g *groundwork) (*databaseSource, error) {
+func (sf *sourceFinder) chooseFreshest(ctx context.Context, g *planInputs) (*databaseSource, error) {
 	stored, storedErr := sf.chooseStored(ctx, g, "")
 	if sf.At != "" || len(g.o.healthy) > 0 || sf.Replay == nil || sf.Elsewhere != nil {
 		return stored, storedErr
@@ -288,12 +288,12 @@ func (sf *sourceFinder) reloadSource(ctx context.Context, plan *Plan) (src *data
 	return src, err
 }
 
-func (ar *storedBackups) reloadBackup(ctx context.Context, s Source, store string) (*databaseSource, error) {
-	stored, err := ar.loadStores(ctx)
+func (sb *storedBackups) reloadBackup(ctx context.Context, s Source, store string) (*databaseSource, error) {
+	stored, err := sb.loadStores(ctx)
 	if err != nil {
 		return nil, err
 	}
-	p, err := ar.newFinder(stored, store).Resolve(ctx, history.Request{At: s.ref(), Installs: true})
+	p, err := sb.newFinder(stored, store).Resolve(ctx, history.Request{At: s.ref(), Installs: true})
 	if err != nil {
 		return nil, err
 	}
@@ -301,7 +301,7 @@ func (ar *storedBackups) reloadBackup(ctx context.Context, s Source, store strin
 }
 
 // adviseEarlier adds the command for the backup before the source, if err means that the source is damaged.
-func (ar *storedBackups) adviseEarlier(ctx context.Context, g *groundwork, err error) error {
+func (sb *storedBackups) adviseEarlier(ctx context.Context, g *planInputs, err error) error {
 	var earlier catalog.Snapshot
 	for _, s := range g.history.Snaps {
 		if s.Line == g.src.Line && !s.Failed() && isNewer(g.src.from.Backup, s) && isNewer(s, earlier) {
@@ -313,13 +313,13 @@ func (ar *storedBackups) adviseEarlier(ctx context.Context, g *groundwork, err e
 	}
 
 	err = fmt.Errorf("%w; the backup before it is of %s", err, stamp(earlier.Time))
-	ref := ar.refInstead(ctx, g.history, earlier, g.src.Source)
+	ref := sb.refInstead(ctx, g.history, earlier, g.src.Source)
 	switch {
-	case ar.isHostless: // only the present call has the data dir and the members
+	case sb.isHostless: // only the present call has the data dir and the members
 		plan := message.Repeat(message.At(ref), message.Switch("--plan")).Noting("shows the plan with the earlier backup")
 		return &message.Error{Err: err, Offer: message.Of(plan)}
-	case ar.Sandbox: // the caller of a drill may have no way to the hosts
-		return fmt.Errorf("%w: %s", err, message.Mention(ctx, "drill", ar.Cluster, "--at", ref))
+	case sb.Sandbox: // the caller of a drill may have no way to the hosts
+		return fmt.Errorf("%w: %s", err, message.Mention(ctx, "drill", sb.Cluster, "--at", ref))
 	}
-	return fmt.Errorf("%w: %s", err, ar.commandLine("restore", "--at "+ref, "--plan"))
+	return fmt.Errorf("%w: %s", err, sb.commandLine("restore", "--at "+ref, "--plan"))
 }

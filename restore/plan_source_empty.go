@@ -21,7 +21,7 @@ import (
 
 // chooseEmpty returns the source of a new, empty cluster, which has what the agents need to start safely. It returns
 // nil while anything of the old cluster is left.
-func (sf *sourceFinder) chooseEmpty(ctx context.Context, g *groundwork) (*databaseSource, error) {
+func (sf *sourceFinder) chooseEmpty(ctx context.Context, g *planInputs) (*databaseSource, error) {
 	// The agents are asked first, because they forget their settings soon after etcd is lost.
 	seeds, err := agents.SeedsFor(ctx, sf.Agents, sf.agentOptions())
 	refusals, err := agents.SplitRefusals(err)
@@ -81,13 +81,13 @@ func (ga *gatherer) findRemains(ctx context.Context, history *storedHistory) (*d
 }
 
 // findReadableBackup returns what is left in the stores that answer.
-func (ar *storedBackups) findReadableBackup(ctx context.Context, history *storedHistory) (*decide.Remains, error) {
+func (sb *storedBackups) findReadableBackup(ctx context.Context, history *storedHistory) (*decide.Remains, error) {
 	snaps := slices.Clone(history.Snaps)
 	catalog.Mark(snaps, history.Lines)
 	slices.SortFunc(snaps, func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
 	var problem error // of the newest
 	for _, snap := range snaps {
-		err := ar.tryBackup(ctx, snap)
+		err := sb.tryBackup(ctx, snap)
 		if cause := context.Cause(ctx); cause != nil {
 			return nil, cause
 		}
@@ -104,7 +104,7 @@ func (ar *storedBackups) findReadableBackup(ctx context.Context, history *stored
 	}
 	lost := catalog.Count(len(snaps), "backup") + " cannot be read here"
 	if len(snaps) > 0 {
-		if m, err := ar.Repository.Manifest(ctx, snaps[0]); err == nil {
+		if m, err := sb.Repository.Manifest(ctx, snaps[0]); err == nil {
 			lost += fmt.Sprintf("; the newest had %d keys, and Patroni writes some ten for each scope", m.Keys)
 		}
 	} else {
@@ -117,12 +117,12 @@ func (ar *storedBackups) findReadableBackup(ctx context.Context, history *stored
 }
 
 // tryBackup reads a backup to its end, and returns an error if that is not possible. What it reads is not kept.
-func (ar *storedBackups) tryBackup(ctx context.Context, snap catalog.Snapshot) error {
-	m, err := ar.Repository.Manifest(ctx, snap)
+func (sb *storedBackups) tryBackup(ctx context.Context, snap catalog.Snapshot) error {
+	m, err := sb.Repository.Manifest(ctx, snap)
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(ar.SpoolDir, "try-*")
+	f, err := os.CreateTemp(sb.SpoolDir, "try-*")
 	if err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (ar *storedBackups) tryBackup(ctx context.Context, snap catalog.Snapshot) e
 	if err := os.Remove(f.Name()); err != nil { // so that nothing stays if this process is killed
 		return err
 	}
-	return ar.Repository.Fetch(ctx, snap, m, f, nil)
+	return sb.Repository.Fetch(ctx, snap, m, f, nil)
 }
 
 // suggestEmpty adds the command for a new, empty cluster to the error that nothing can be restored, unless that command

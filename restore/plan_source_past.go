@@ -71,12 +71,12 @@ type oneStage struct {
 	name string
 }
 
-func (q oneStage) Start(_ string, total int64) { q.Progress.Start(q.name, total) }
-func (q oneStage) Advance(_ string, n int64)   { q.Progress.Advance(q.name, n) }
+func (s oneStage) Start(_ string, total int64) { s.Progress.Start(s.name, total) }
+func (s oneStage) Advance(_ string, n int64)   { s.Progress.Advance(s.name, n) }
 
-func (q oneStage) Done(stage, detail string) {
+func (s oneStage) Done(stage, detail string) {
 	if stage != history.StageFetch {
-		q.Progress.Done(q.name, detail)
+		s.Progress.Done(s.name, detail)
 	}
 }
 
@@ -114,12 +114,12 @@ func runningSource(ctx context.Context, connect func() (*etcd.Client, error)) (*
 }
 
 // describeAccess returns what a person must know about the users and roles of a past state.
-func (ar *storedBackups) describeAccess(ctx context.Context, p history.Point) string {
+func (sb *storedBackups) describeAccess(ctx context.Context, p history.Point) string {
 	if p.Manifest == nil {
 		return "users and roles, if any, are the latest ones, because etcd has no history of them"
 	}
 	if p.Earlier != nil {
-		if m, err := ar.backupRepository().Manifest(ctx, *p.Earlier); err == nil {
+		if m, err := sb.backupRepository().Manifest(ctx, *p.Earlier); err == nil {
 			if m.AuthHash == p.Manifest.AuthHash {
 				return ""
 			}

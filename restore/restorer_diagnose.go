@@ -14,7 +14,7 @@ import (
 )
 
 // gatherFacts reads the disks, and asks the raft logs and the agents what the diagnosis needs of them.
-func (r *restoration) gatherFacts(ctx context.Context, g *groundwork) (diagnosis.Facts, error) {
+func (r *restoration) gatherFacts(ctx context.Context, g *planInputs) (diagnosis.Facts, error) {
 	o, last := g.o, latest(g.o.states)
 	f := diagnosis.Facts{Cluster: r.Cluster, Hosts: diagnosis.Hosts{Access: diagnosis.HostsAsked}, Gone: r.without,
 		Stores: r.archive.newFinder(g.history, "").Summarize(ctx), Unfinished: describeOpenRun(r.Cluster, o.states)}

@@ -17,11 +17,11 @@ func (r *restoration) askAgents(ctx context.Context, f *diagnosis.Facts, stored 
 	best, mayStart, mustCompare := f.NeedsAgents()
 	asked := r.Agents
 	if mayStart {
-		asked = slices.Concat(asked, r.roster.recallAgents(ctx, stored))
+		asked = slices.Concat(asked, r.agentSet.recallAgents(ctx, stored))
 	}
 
 	f.Agents.Promote = slices.ContainsFunc(asked, mustBeHeld)
-	if last != nil && last.Plan.reverts() && r.roster.hasAgentsToHold(&last.Plan) {
+	if last != nil && last.Plan.reverts() && r.agentSet.hasAgentsToHold(&last.Plan) {
 		f.Agents.Promote, f.Agents.UndoneRun = true, last.Plan.Run
 	}
 	if !f.Agents.Promote {

@@ -55,7 +55,7 @@ func (h *limitedHost) Inspect(ctx context.Context, req hostapi.InspectRequest) (
 }
 
 // readDisks returns the disks of all configured members, by their names.
-func (r *restoration) readDisks(ctx context.Context, g *groundwork) (map[string]diagnosis.Disk, error) {
+func (r *restoration) readDisks(ctx context.Context, g *planInputs) (map[string]diagnosis.Disk, error) {
 	o := g.o
 	logs, errs, err := r.on(slices.Collect(maps.Keys(o.states))...).disks.readLogs(ctx, o.statuses, "")
 	if err != nil {

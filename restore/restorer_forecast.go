@@ -46,7 +46,7 @@ func (f Forecast) Refusals(ctx context.Context) ([]message.Finding, error) {
 
 	stored := &storedHistory{History: *f.Finder.History, loaded: f.Finder.History, runs: f.Restores}
 	stored.listCaptured(ctx)
-	g := &groundwork{history: stored, o: lost, src: storedSource(point.Source)}
+	g := &planInputs{history: stored, o: lost, src: storedSource(point.Source)}
 	g.facts = decide.Facts{Now: r.Now(), Stores: decide.Stores{Lines: stored.Lines}}
 	if len(f.Members) > 0 {
 		r.gatherer.findMembers(ctx, stored, lost)

@@ -14,7 +14,7 @@ import (
 // beside an error. The errors are those of [Restorer.Plan], and those of c.
 //
 // Other programs use RestoreDataDir of package requorum, which calls this function.
-func PlanHostless(ctx context.Context, o Options, q Request, c courier) (Plan, error) {
+func PlanHostless(ctx context.Context, o Options, q Request, c hostlessTarget) (Plan, error) {
 	if o.Repository == nil || o.Predict == nil || o.SpoolDir == "" {
 		return Plan{}, errors.New("options are incomplete: repository, predict and spool dir are needed")
 	}
@@ -56,7 +56,7 @@ func ProveHostless(ctx context.Context, o Options, q Request, plan Plan) (Report
 	plan.Without = slices.Compact(slices.Sorted(slices.Values(slices.Concat(plan.Without, q.Without))))
 	r := beginHostless(o, q)
 	r.later = new(r.agentOptions())
-	if err := r.roster.checkHeldAgents(&plan); err != nil {
+	if err := r.agentSet.checkHeldAgents(&plan); err != nil {
 		return Report{}, err
 	}
 	if r.DryRun {

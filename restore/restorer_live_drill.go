@@ -64,6 +64,6 @@ func (r *Restorer) recoverLive(ctx context.Context, q Request, report Report, st
 // LiveWarnings returns what the plan of [Restorer.RunLive] would say about the configured agents whose primary cannot
 // be kept. It changes nothing.
 func (r *Restorer) LiveWarnings(ctx context.Context) ([]message.Finding, error) {
-	checks, _, err := r.begin(intent{}).roster.checkPrimaries(ctx, r.Agents, nil)
+	checks, _, err := r.begin(intent{}).agentSet.checkPrimaries(ctx, r.Agents, nil)
 	return checks, err
 }

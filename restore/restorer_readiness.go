@@ -49,17 +49,17 @@ func TryReadiness(ctx context.Context, o Options, lacksLogin bool, r *diagnosis.
 const baseBackupTime = 30 * time.Second
 
 // begin runs the trial with a new planner.
-func (s *readinessTrial) begin(ctx context.Context, o Options) {
+func (t *readinessTrial) begin(ctx context.Context, o Options) {
 	run := (&Restorer{Options: o}).begin(intent{ReplaceHealthy: o.Cluster})
-	run.rehearsal, run.triesReadiness, s.planner = catalog.NewID(catalog.KindRun), true, run.planner
+	run.rehearsal, run.triesReadiness, t.planner = catalog.NewID(catalog.KindRun), true, run.planner
 	defer run.spool.closeProbe()
-	plan, err := s.newPlan(PlanRestore)
+	plan, err := t.newPlan(PlanRestore)
 	if err != nil {
-		s.skip(err.Error(), message.CheckConfig(), diagnosis.Subjects...)
+		t.skip(err.Error(), message.CheckConfig(), diagnosis.Subjects...)
 		return
 	}
-	s.plan = &plan
-	s.run(ctx)
+	t.plan = &plan
+	t.run(ctx)
 }
 
 // A readinessTrial sorts the checks and refusals of the planner into the parts of readiness. It has no checks of its
@@ -72,218 +72,218 @@ type readinessTrial struct {
 
 	isTooEarly bool // it has added nothing to the result, and must be repeated
 	plan       *Plan
-	g          *groundwork
+	g          *planInputs
 	skipped    []diagnosis.Subject
 }
 
-func (s *readinessTrial) run(ctx context.Context) {
+func (t *readinessTrial) run(ctx context.Context) {
 	var unchosen error
-	choose := func(g *groundwork) (src *databaseSource, _ error) {
-		s.g = g
-		src, unchosen = s.sources.chooseStored(ctx, g, "")
+	choose := func(g *planInputs) (src *databaseSource, _ error) {
+		t.g = g
+		src, unchosen = t.sources.chooseStored(ctx, g, "")
 		return src, nil
 	}
 	var err error
-	if s.Sandbox {
-		err = s.gatherStored(ctx, choose)
+	if t.Sandbox {
+		err = t.gatherStored(ctx, choose)
 	} else {
-		var g *groundwork
-		if g, err = s.gatherer.gather(ctx); err == nil {
-			err = s.planSource(ctx, s.plan, g, choose) // its obstacles are in the plan and in the facts
+		var g *planInputs
+		if g, err = t.gatherer.gather(ctx); err == nil {
+			err = t.planSource(ctx, t.plan, g, choose) // its obstacles are in the plan and in the facts
 		}
 	}
-	if s.canWait && s.g != nil && s.Now().Sub(s.g.captureRestarted) < baseBackupTime {
-		s.isTooEarly = true
+	if t.canWait && t.g != nil && t.Now().Sub(t.g.captureRestarted) < baseBackupTime {
+		t.isTooEarly = true
 		return
 	}
-	if s.Sandbox {
+	if t.Sandbox {
 		repeatInit := message.CheckConfig().OnlyIf("init has written this configuration").
 			After("repeat init, which adds the members or names the obstacle")
-		s.skip("no hosts are configured or in reach, so the members must be restored by a command on each", repeatInit,
+		t.skip("no hosts are configured or in reach, so the members must be restored by a command on each", repeatInit,
 			diagnosis.SubjectHosts, diagnosis.SubjectClients)
 	}
-	if s.g == nil { // such as during a restore
-		s.skip(err.Error(), message.CheckConfig(), diagnosis.Subjects...)
+	if t.g == nil { // such as during a restore
+		t.skip(err.Error(), message.CheckConfig(), diagnosis.Subjects...)
 		return
 	}
-	s.skipUnreachable()
+	t.skipUnreachable()
 	switch {
 	case unchosen != nil:
-		s.addDataError(unchosen)
-	case s.g.src != nil:
-		if err := s.tryDatabase(ctx); err != nil {
-			s.addDataError(err)
+		t.addDataError(unchosen)
+	case t.g.src != nil:
+		if err := t.tryDatabase(ctx); err != nil {
+			t.addDataError(err)
 		}
 	default:
-		s.skip("the state to restore is not decided", message.CheckConfig().After("follow the advice under data"),
+		t.skip("the state to restore is not decided", message.CheckConfig().After("follow the advice under data"),
 			diagnosis.SubjectClients)
 	}
-	s.addMissingFiles()
-	s.addDeletedFiles(ctx)
-	s.addAutoTLS()
-	s.addChecks()
-	s.addHostNeeds()
+	t.addMissingFiles()
+	t.addDeletedFiles(ctx)
+	t.addAutoTLS()
+	t.addChecks()
+	t.addHostNeeds()
 }
 
 // addMissingFiles adds the configured files that the backup lacks. That needs no key.
-func (s *readinessTrial) addMissingFiles() {
-	if s.g.src == nil || s.g.src.from.Manifest == nil || len(s.g.src.from.Manifest.MissingFiles) == 0 {
+func (t *readinessTrial) addMissingFiles() {
+	if t.g.src == nil || t.g.src.from.Manifest == nil || len(t.g.src.from.Manifest.MissingFiles) == 0 {
 		return
 	}
-	m := s.g.src.from.Manifest
-	backup := message.Run("backup", s.Cluster).After("let requorum read them, and encrypt the backups")
-	s.add(diagnosis.SubjectData, message.Finding{Name: diagnosis.FilesCheck, Severity: message.Critical,
+	m := t.g.src.from.Manifest
+	backup := message.Run("backup", t.Cluster).After("let requorum read them, and encrypt the backups")
+	t.add(diagnosis.SubjectData, message.Finding{Name: diagnosis.FilesCheck, Severity: message.Critical,
 		What: fmt.Sprintf(
 			"backup %s lacks %s, which new machines need", m.ID, strings.Join(m.MissingFiles, ", "))}.Offering(backup))
 }
 
 // gatherStored is planSource for a cluster without members.
-func (s *readinessTrial) gatherStored(ctx context.Context, choose chooser) error {
-	history, err := s.archive.loadStores(ctx)
+func (t *readinessTrial) gatherStored(ctx context.Context, choose chooser) error {
+	history, err := t.archive.loadStores(ctx)
 	if err != nil {
 		return err
 	}
-	g := &groundwork{history: history, o: &observation{}}
-	g.facts = decide.Facts{Now: s.Now(), Stores: decide.Stores{Lines: history.Lines}}
+	g := &planInputs{history: history, o: &observation{}}
+	g.facts = decide.Facts{Now: t.Now(), Stores: decide.Stores{Lines: history.Lines}}
 	if g.src, _ = choose(g); g.src != nil { // the trial has its error
-		s.gatherer.addSource(ctx, g)
-		s.plan.Source = g.src.Source
+		t.gatherer.addSource(ctx, g)
+		t.plan.Source = g.src.Source
 	}
 	return nil
 }
 
 // skip marks parts as not tried. Later findings about them are dropped.
-func (s *readinessTrial) skip(why string, try message.Choice, subjects ...diagnosis.Subject) {
+func (t *readinessTrial) skip(why string, try message.Choice, subjects ...diagnosis.Subject) {
 	for _, subject := range subjects {
-		s.add(subject, message.Finding{Name: diagnosis.PlanCheck, Severity: message.UnknownSeverity, What: why}.Offering(try))
-		s.skipped = append(s.skipped, subject)
+		t.add(subject, message.Finding{Name: diagnosis.PlanCheck, Severity: message.UnknownSeverity, What: why}.Offering(try))
+		t.skipped = append(t.skipped, subject)
 	}
 }
 
-func (s *readinessTrial) add(subject diagnosis.Subject, f message.Finding) {
-	if !slices.Contains(s.skipped, subject) {
-		s.result.Add(subject, f)
+func (t *readinessTrial) add(subject diagnosis.Subject, f message.Finding) {
+	if !slices.Contains(t.skipped, subject) {
+		t.result.Add(subject, f)
 	}
 }
 
 // skipUnreachable skips the hosts and the clients if this process is in no position to judge them.
-func (s *readinessTrial) skipUnreachable() {
-	o := s.g.o
+func (t *readinessTrial) skipUnreachable() {
+	o := t.g.o
 	asRoot := message.CheckConfig().After("become the user who would restore, on a machine that reaches the members")
 	answered := func(st etcd.MemberStatus) bool { return o.answered(st.Endpoint) }
 	isRemote := func(m hostapi.Placed) bool { _, ok := o.states[m.Name]; return ok && m.Host != hostapi.HostLocal }
 	if len(o.states) == 0 && !slices.ContainsFunc(o.statuses, answered) {
-		s.skip("no member and no host answers this machine", asRoot, diagnosis.SubjectHosts, diagnosis.SubjectClients)
+		t.skip("no member and no host answers this machine", asRoot, diagnosis.SubjectHosts, diagnosis.SubjectClients)
 	}
-	for _, m := range s.Members {
+	for _, m := range t.Members {
 		problems := o.states[m.Name].Problems
 		denied := slices.IndexFunc(problems, func(p hostapi.Problem) bool { return p.Check == hostapi.PermissionsCheck })
 		switch err := o.errs[m.Name]; {
 		case denied >= 0 && m.Host == hostapi.HostLocal:
-			s.skip(m.Name+": "+problems[denied].Detail, asRoot, diagnosis.SubjectHosts)
+			t.skip(m.Name+": "+problems[denied].Detail, asRoot, diagnosis.SubjectHosts)
 		case errors.Is(err, fs.ErrPermission) && m.Host == hostapi.HostLocal,
-			err != nil && !slices.ContainsFunc(s.Members, isRemote) && s.lacksLogin:
-			s.skip(fmt.Sprintf("%s: %v", m.Name, err), asRoot, diagnosis.SubjectHosts)
+			err != nil && !slices.ContainsFunc(t.Members, isRemote) && t.lacksLogin:
+			t.skip(fmt.Sprintf("%s: %v", m.Name, err), asRoot, diagnosis.SubjectHosts)
 		}
 	}
 }
 
 // addDataError adds why the database could not be examined. The clients are found in it.
-func (s *readinessTrial) addDataError(err error) {
+func (t *readinessTrial) addDataError(err error) {
 	f := message.Finding{Name: diagnosis.DatabaseCheck, Severity: message.UnknownSeverity, What: err.Error(), Err: err}
-	keysAreProven := !slices.ContainsFunc(s.result.Part(diagnosis.SubjectData).Findings,
+	keysAreProven := !slices.ContainsFunc(t.result.Part(diagnosis.SubjectData).Findings,
 		func(f message.Finding) bool {
 			return f.Name == diagnosis.KeysCheck && f.Severity != message.OK
 		})
 	try := message.CheckConfig()
 	switch {
-	case len(s.g.history.Snaps) == 0 && s.g.history.Unlisted() == nil:
-		f.What, try = "no backup was found", message.Run("backup", s.Cluster)
+	case len(t.g.history.Snaps) == 0 && t.g.history.Unlisted() == nil:
+		f.What, try = "no backup was found", message.Run("backup", t.Cluster)
 	case errors.Is(err, storage.ErrDenied), errors.Is(err, fs.ErrPermission):
 		try = try.After("become a user who may read the backups and write to spool_dir")
 	case errors.Is(err, archive.ErrCannotDecrypt) && !keysAreProven: // that check has the advice
 		f.What = "it cannot be decrypted here"
-	case s.g.history.Unlisted() == nil && !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded):
-		f.Severity, try = message.Critical, message.Run("restore", s.Cluster).With(message.Switch("--plan"))
+	case t.g.history.Unlisted() == nil && !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded):
+		f.Severity, try = message.Critical, message.Run("restore", t.Cluster).With(message.Switch("--plan"))
 	}
-	s.add(diagnosis.SubjectData, f.Offering(try))
-	s.skip("the backup names the clients, and could not be read", try, diagnosis.SubjectClients)
+	t.add(diagnosis.SubjectData, f.Offering(try))
+	t.skip("the backup names the clients, and could not be read", try, diagnosis.SubjectClients)
 }
 
 // tryDatabase fetches the source, and makes the checks that need it.
-func (s *readinessTrial) tryDatabase(ctx context.Context) (err error) {
-	p, db, err := s.preparer.openInSpool(ctx, s.rehearsal, s.g.src)
+func (t *readinessTrial) tryDatabase(ctx context.Context) (err error) {
+	p, db, err := t.preparer.openInSpool(ctx, t.rehearsal, t.g.src)
 	if err != nil {
 		return err
 	}
 	defer func() {
 		p.close()
-		err = errors.Join(err, s.spool.remove(s.rehearsal))
+		err = errors.Join(err, t.spool.remove(t.rehearsal))
 	}()
-	s.plan.Source.Revision, s.g.facts.Source.Revision = db.State.Revision, db.State.Revision
-	stored, err := s.tryStoredKeys(ctx, s.g, p.path, db.State)
+	t.plan.Source.Revision, t.g.facts.Source.Revision = db.State.Revision, db.State.Revision
+	stored, err := t.tryStoredKeys(ctx, t.g, p.path, db.State)
 	if err != nil {
 		return err
 	}
-	stored.hasFiles = stored.hasFiles || len(s.g.src.from.Manifest.MissingFiles) > 0
-	s.addStoredKeys(stored)
-	if s.Sandbox {
-		s.plan.Checks = append(s.plan.Checks, checkFile(db.State)...)
-		s.plan.Checks = append(s.plan.Checks, s.checkLogin(p, db.State))
+	stored.hasFiles = stored.hasFiles || len(t.g.src.from.Manifest.MissingFiles) > 0
+	t.addStoredKeys(stored)
+	if t.Sandbox {
+		t.plan.Checks = append(t.plan.Checks, checkFile(db.State)...)
+		t.plan.Checks = append(t.plan.Checks, t.checkLogin(p, db.State))
 		return nil
 	}
-	found, err := s.checkDatabase(ctx, s.plan, s.g, p, db.State)
+	found, err := t.checkDatabase(ctx, t.plan, t.g, p, db.State)
 	if err != nil {
 		return err
 	}
-	s.addRefusals(diagnosis.SubjectHosts, diagnosis.ControlPlaneCheck, found.unfit)
-	s.addRefusals(diagnosis.SubjectClients, "agents", found.keys.Refusals)
-	for _, r := range s.roster.refuseUnheld(s.plan, p.index) { // no setting avoids these, so they fail nothing
-		s.add(diagnosis.SubjectClients, message.Finding{Name: "PostgreSQL", Severity: message.Warning,
+	t.addRefusals(diagnosis.SubjectHosts, diagnosis.ControlPlaneCheck, found.unfit)
+	t.addRefusals(diagnosis.SubjectClients, "agents", found.keys.Refusals)
+	for _, r := range t.agentSet.refuseUnheld(t.plan, p.index) { // no setting avoids these, so they fail nothing
+		t.add(diagnosis.SubjectClients, message.Finding{Name: "PostgreSQL", Severity: message.Warning,
 			What: fmt.Sprintf("if etcd's disks are lost, a restore stops and asks: %s (%s)", r.What, r.Flag)})
 	}
-	s.addAgents(p)
+	t.addAgents(p)
 	return nil
 }
 
 // addStoredKeys adds whether the files of the backup decrypt the objects of Kubernetes. Without any files, their key
 // is kept elsewhere on purpose.
-func (s *readinessTrial) addStoredKeys(k storedKeys) {
+func (t *readinessTrial) addStoredKeys(k storedKeys) {
 	const key = "the encryption configuration of Kubernetes, without which no Secret can be read"
 	if k.isKubernetes && !k.hasFiles {
-		s.result.Need("the CA and the service-account key of Kubernetes, because the backups have no files")
+		t.result.Need("the CA and the service-account key of Kubernetes, because the backups have no files")
 	}
 	for _, c := range k.checks {
 		switch {
 		case k.trial.Failure != "" && k.hasFiles:
 			c.Severity = message.Critical
-			s.result.Need(key)
+			t.result.Need(key)
 		case k.trial.Failure != "":
-			s.result.Need(key)
+			t.result.Need(key)
 		case k.trial.KMS > 0:
-			s.result.Need("the KMS plugin of Kubernetes, with access to its key")
+			t.result.Need("the KMS plugin of Kubernetes, with access to its key")
 		}
-		s.plan.Checks = append(s.plan.Checks, c)
+		t.plan.Checks = append(t.plan.Checks, c)
 	}
 }
 
-func (s *readinessTrial) addRefusals(subject diagnosis.Subject, check message.Code, refusals []agents.Refusal) {
+func (t *readinessTrial) addRefusals(subject diagnosis.Subject, check message.Code, refusals []agents.Refusal) {
 	for _, r := range refusals {
 		found := message.Finding{Name: check, Severity: message.Critical,
 			What: fmt.Sprintf("a restore would stop and ask: %s; %s (%s)", r.What, r.Risk, r.Flag)}
 		if r.Configurable {
-			found = found.Offering(message.Run("config update", s.Cluster).Noting("adds the agents that it finds"))
+			found = found.Offering(message.Run("config update", t.Cluster).Noting("adds the agents that it finds"))
 		}
-		s.add(subject, found)
+		t.add(subject, found)
 	}
 }
 
 // addAgents adds what the real programs have answered, and how they could be hardened.
-func (s *readinessTrial) addAgents(p *preparedFile) {
+func (t *readinessTrial) addAgents(p *preparedFile) {
 	correct := message.CheckConfig().After("start what does not answer, or correct its address under agents")
 	isAnyAsked, isAnyElector := false, false
-	for _, c := range s.roster.agentsOf(s.plan) {
-		gate := s.plan.Gate[c.Name]
+	for _, c := range t.agentSet.agentsOf(t.plan) {
+		gate := t.plan.Gate[c.Name]
 		answer := agents.RoleReport{Asked: true, HasLeader: true}
 		if e, ok := c.Agent.(elector); ok {
 			answer, isAnyElector = e.Readiness(gate, p.index), true
@@ -302,30 +302,30 @@ func (s *readinessTrial) addAgents(p *preparedFile) {
 			f.Severity = message.Critical
 			f = f.Offering(correct)
 		}
-		s.add(diagnosis.SubjectClients, f)
+		t.add(diagnosis.SubjectClients, f)
 		for _, note := range answer.Hardening {
-			s.add(diagnosis.SubjectClients, message.Finding{Name: message.Code(c.Name), Severity: message.Warning,
+			t.add(diagnosis.SubjectClients, message.Finding{Name: message.Code(c.Name), Severity: message.Warning,
 				What: note})
 		}
 		isAnyAsked = true
 	}
 	if !isAnyAsked {
-		s.add(diagnosis.SubjectClients, message.Finding{Name: diagnosis.AgentsCheck,
+		t.add(diagnosis.SubjectClients, message.Finding{Name: diagnosis.AgentsCheck,
 			Severity: message.Warning,
 			What:     "only a real restore shows whether applications reconnect"})
 	}
 	if isAnyElector {
-		s.noteEmptyStarts()
+		t.noteEmptyStarts()
 	}
 }
 
 // noteEmptyStarts notes members that would found an empty cluster after the loss of their data. Agents that elect a
 // primary then do so before any restore can hold them.
-func (s *readinessTrial) noteEmptyStarts() {
-	for _, m := range s.Members {
-		f := s.g.o.states[m.Name].Flags
+func (t *readinessTrial) noteEmptyStarts() {
+	for _, m := range t.Members {
+		f := t.g.o.states[m.Name].Flags
 		if f != nil && (f.InitialState == "new" || f.InitialState == "" && f.Complete) {
-			s.add(diagnosis.SubjectHosts, message.Finding{Name: hostapi.FlagsCheck, Subject: m.Name,
+			t.add(diagnosis.SubjectHosts, message.Finding{Name: hostapi.FlagsCheck, Subject: m.Name,
 				Severity: message.Warning,
 				What: "if the data dirs are lost, etcd starts empty, and a replica that lags can become the primary. Set " +
 					"initial-cluster-state: existing, or ETCD_INITIAL_CLUSTER_STATE=existing, in " + placeOfSettings(m.Service, f)})
@@ -334,12 +334,12 @@ func (s *readinessTrial) noteEmptyStarts() {
 }
 
 // addAutoTLS adds the members that no client would trust after the loss of their data dirs.
-func (s *readinessTrial) addAutoTLS() {
-	for _, m := range s.Members {
-		if f := s.g.o.states[m.Name].Flags; f != nil && f.AutoTLS && strings.HasPrefix(m.ClientURL, "https:") {
+func (t *readinessTrial) addAutoTLS() {
+	for _, m := range t.Members {
+		if f := t.g.o.states[m.Name].Flags; f != nil && f.AutoTLS && strings.HasPrefix(m.ClientURL, "https:") {
 			found := message.Finding{Name: hostapi.TLSFilesCheck, Subject: m.Name, Severity: message.Critical,
 				What: "with --auto-tls, etcd makes a new certificate on a new disk, which requorum would not trust"}
-			s.add(diagnosis.SubjectHosts, found.Offering(message.CheckConfig().
+			t.add(diagnosis.SubjectHosts, found.Offering(message.CheckConfig().
 				After("set cert-file and key-file outside of the data dir, in "+placeOfSettings(m.Service, f))))
 		}
 	}
@@ -365,8 +365,8 @@ func placeOfSettings(service hostapi.Service, f *hostapi.Flags) string {
 }
 
 // addChecks adds the checks of the plan, and the objections of the rules.
-func (s *readinessTrial) addChecks() {
-	for _, c := range s.plan.Checks {
+func (t *readinessTrial) addChecks() {
+	for _, c := range t.plan.Checks {
 		if c.Name == primaryCheck { // it is no obstacle, and addAgents has the advice
 			continue
 		}
@@ -374,42 +374,42 @@ func (s *readinessTrial) addChecks() {
 		if c.Subject != "" || c.Name == VersionCheck {
 			subject = diagnosis.SubjectHosts
 		}
-		s.add(subject, s.judgeAhead(c))
+		t.add(subject, t.judgeAhead(c))
 	}
-	for _, f := range decide.Foresee(s.g.facts, s.requestFor(decide.Restore)) {
+	for _, f := range decide.Foresee(t.g.facts, t.requestFor(decide.Restore)) {
 		switch {
-		case f.Name == decide.RuleUnfenced, s.isAboutSignatures(f): // other checks have what is in the way
+		case f.Name == decide.RuleUnfenced, t.isAboutSignatures(f): // other checks have what is in the way
 		case f.Name == decide.RuleUnseenStore: // such as one that was just added
 			f.Severity = message.UnknownSeverity
-			s.add(diagnosis.SubjectData, f)
+			t.add(diagnosis.SubjectData, f)
 		case f.Name != decide.RuleUnreadVoter:
-			s.add(diagnosis.SubjectData, f)
-		case !s.hasFailed(diagnosis.SubjectHosts, diagnosis.MembersCheck): // else it repeats that check
-			s.add(diagnosis.SubjectHosts, f)
+			t.add(diagnosis.SubjectData, f)
+		case !t.hasFailed(diagnosis.SubjectHosts, diagnosis.MembersCheck): // else it repeats that check
+			t.add(diagnosis.SubjectHosts, f)
 		}
 	}
 }
 
 // judgeAhead returns a check of the plan with the severity and the advice that apply while the cluster still runs.
-func (s *readinessTrial) judgeAhead(c message.Finding) message.Finding {
+func (t *readinessTrial) judgeAhead(c message.Finding) message.Finding {
 	isUnknown, hasFailed := c.Severity == message.UnknownSeverity, c.Severity == message.Critical
-	update, again := message.Run("config update", s.Cluster), message.CheckConfig()
+	update, again := message.Run("config update", t.Cluster), message.CheckConfig()
 	switch {
 	case c.Name == hostapi.ProgramCheck: // a restore only warns of another version, which may be meant then
 		c.Severity = message.Critical
 		c.Advise(update.OnlyIf("init has written that command, and etcd runs"), again.After("correct it by hand"))
 	case c.Name == decide.BootCheck: // the restore works, and the next power failure undoes it
 		c.Severity = message.Critical
-	case isUnknown && c.Name == hostapi.FlagsCheck && !s.isInPod(c.Subject):
+	case isUnknown && c.Name == hostapi.FlagsCheck && !t.isInPod(c.Subject):
 		c.Advise(again.After("let etcd run there, and let requorum read its files"))
-	case isUnknown && c.Name == controlPlaneCheck && c.Subject != "" && len(s.APIServers) > 0:
+	case isUnknown && c.Name == controlPlaneCheck && c.Subject != "" && len(t.APIServers) > 0:
 		c.Advise(again.After("repair that"), update.OnlyIf("the machines of the control plane have changed"))
 	case isUnknown: // no setting would let it be tried
 		c.Severity = message.Warning
 	case hasFailed && c.Name == hostCheck:
 		c.Advise(again.After("repair that"))
 	case hasFailed && c.Name == diagnosis.LoginCheck:
-		backup := message.Run("backup", s.Cluster).OnlyIf("the user or the password has changed since the backup")
+		backup := message.Run("backup", t.Cluster).OnlyIf("the user or the password has changed since the backup")
 		backup.Then = &again
 		c.Advise(backup)
 	}
@@ -417,41 +417,41 @@ func (s *readinessTrial) judgeAhead(c message.Finding) message.Finding {
 }
 
 // isInPod reports whether the settings of a member are those of a StatefulSet, so that there is nothing to compare.
-func (s *readinessTrial) isInPod(member string) bool {
-	return slices.ContainsFunc(s.Members, func(m hostapi.Placed) bool {
+func (t *readinessTrial) isInPod(member string) bool {
+	return slices.ContainsFunc(t.Members, func(m hostapi.Placed) bool {
 		return m.Name == member && m.ServiceProperties().HasPodTemplate
 	})
 }
 
 // isAboutSignatures reports whether an objection repeats a failed check of the signatures.
-func (s *readinessTrial) isAboutSignatures(f message.Finding) bool {
+func (t *readinessTrial) isAboutSignatures(f message.Finding) bool {
 	return (f.Name == decide.RuleUnsigned || f.Name == decide.RuleBrokenChanges) &&
-		s.hasFailed(diagnosis.SubjectData, diagnosis.SignaturesCheck)
+		t.hasFailed(diagnosis.SubjectData, diagnosis.SignaturesCheck)
 }
 
-func (s *readinessTrial) hasFailed(subject diagnosis.Subject, check message.Code) bool {
-	return slices.ContainsFunc(s.result.Part(subject).In(message.Critical),
+func (t *readinessTrial) hasFailed(subject diagnosis.Subject, check message.Code) bool {
+	return slices.ContainsFunc(t.result.Part(subject).In(message.Critical),
 		func(f message.Finding) bool {
 			return f.Name == check
 		})
 }
 
 // addHostNeeds adds the TLS files of the members that the source does not contain.
-func (s *readinessTrial) addHostNeeds() {
+func (t *readinessTrial) addHostNeeds() {
 	lacking := map[string]bool{}
-	for _, state := range s.g.o.states {
+	for _, state := range t.g.o.states {
 		if state.Flags != nil {
 			for _, path := range state.Flags.TLSFiles {
 				lacking[path] = true
 			}
 		}
 	}
-	if src := s.g.src; src != nil && src.from.Manifest != nil {
+	if src := t.g.src; src != nil && src.from.Manifest != nil {
 		for _, path := range src.from.Manifest.Files {
 			delete(lacking, path)
 		}
 	}
 	if len(lacking) > 0 {
-		s.result.Need("etcd's own TLS files, or new ones: " + strings.Join(slices.Sorted(maps.Keys(lacking)), ", "))
+		t.result.Need("etcd's own TLS files, or new ones: " + strings.Join(slices.Sorted(maps.Keys(lacking)), ", "))
 	}
 }

@@ -11,10 +11,10 @@ import (
 )
 
 // addDeletedFiles adds the members that serve from deleted files, and so would not survive a restart.
-func (s *readinessTrial) addDeletedFiles(ctx context.Context) {
-	for _, m := range s.Members {
-		state, isReached := s.g.o.states[m.Name]
-		serves := slices.Contains(s.g.o.healthy, m.ClientURL)
+func (t *readinessTrial) addDeletedFiles(ctx context.Context) {
+	for _, m := range t.Members {
+		state, isReached := t.g.o.states[m.Name]
+		serves := slices.Contains(t.g.o.healthy, m.ClientURL)
 		hasBothFiles := state.DataBytes > 0 && !state.LastWrite.IsZero()
 		if !isReached || !serves || state.Unseen || hasBothFiles {
 			continue
@@ -35,6 +35,6 @@ func (s *readinessTrial) addDeletedFiles(ctx context.Context) {
 		}
 		found := message.Finding{Name: "data-files", Subject: m.Name, Severity: message.Critical,
 			What: "etcd runs, but its " + string(missing) + " is deleted: do not stop or restart it"}
-		s.add(diagnosis.SubjectHosts, found.Offering(message.Run("repair", s.Cluster).Noting("shows how to save the data")))
+		t.add(diagnosis.SubjectHosts, found.Offering(message.Run("repair", t.Cluster).Noting("shows how to save the data")))
 	}
 }

@@ -110,7 +110,7 @@ func (r *restoration) planRestore(ctx context.Context, outdated *outdatedRun) (P
 		}
 	}
 	outdated.mark(&plan)
-	p, err := r.planner.planOn(ctx, &plan, func(g *groundwork) (src *databaseSource, err error) {
+	p, err := r.planner.planOn(ctx, &plan, func(g *planInputs) (src *databaseSource, err error) {
 		plan.Request.ReplaceHealthy = plan.Request.ReplaceHealthy && r.fleet.configuredVoters(g.o).Quorum() != decide.QuorumNo
 		if r.keepsPoint(outdated) {
 			plan.Request.At, plan.Request.From = outdated.plan.Request.At, outdated.plan.Request.From
@@ -162,7 +162,7 @@ func (r *restoration) resume(ctx context.Context, last *HostRun, begun time.Time
 	if err := r.adopt(plan); err != nil {
 		return Report{}, err
 	}
-	if err := r.roster.checkAddedAgents(ctx, &plan); err != nil {
+	if err := r.agentSet.checkAddedAgents(ctx, &plan); err != nil {
 		return Report{}, err
 	}
 	x := &execution{parts: r.parts, plan: &plan, begun: begun, resumed: true}

@@ -59,8 +59,8 @@ func (r *restoration) rollback(ctx context.Context, run string) (Report, error) 
 	case plan.reverts():
 		return r.revertDirs(ctx, plan, begun, !last.Ended)
 	case !last.Ended && plan.Kind == PlanRollback && run == "":
-		if err := errors.Join(r.adopt(plan), r.roster.checkHeldAgents(&plan),
-			r.roster.checkAddedAgents(ctx, &plan)); err != nil {
+		if err := errors.Join(r.adopt(plan), r.agentSet.checkHeldAgents(&plan),
+			r.agentSet.checkAddedAgents(ctx, &plan)); err != nil {
 			return Report{}, err
 		}
 		if err := r.refuseOutdatedRollback(ctx, &plan); err != nil {
@@ -106,7 +106,7 @@ func (r *restoration) refuseUndone(last *HostRun, run string) error {
 	switch plan := last.Plan; {
 	case !last.Ended:
 		return nil
-	case plan.reverts() && r.roster.hasAgentsToHold(&plan):
+	case plan.reverts() && r.agentSet.hasAgentsToHold(&plan):
 		return fmt.Errorf("%w: run %s has been rolled back already. If etcd is down, %s", ErrNothingToRollBack, plan.Run,
 			r.adviseHeldStart())
 	case plan.reverts():
@@ -130,7 +130,7 @@ func (r *restoration) refuseOutdatedRollback(ctx context.Context, plan *Plan) er
 	}
 	if plan.opened(states) {
 		why := plan.lostDir(states)
-		if why == "" && r.roster.needsNewHold(plan, states) {
+		if why == "" && r.agentSet.needsNewHold(plan, states) {
 			o, err := r.fleet.probeMembers(ctx, plan.Run, false)
 			if err != nil || len(o.healthy) > 0 {
 				return err
@@ -224,7 +224,7 @@ func (r *restoration) revertDirs(ctx context.Context, plan Plan, begun time.Time
 
 // restoreOldDirs rolls a started run back by a restore from the old data dirs.
 func (r *restoration) restoreOldDirs(ctx context.Context, of Plan, unfinished bool, begun time.Time) (Report, error) {
-	if err := r.roster.checkHeldAgents(&of); err != nil && unfinished {
+	if err := r.agentSet.checkHeldAgents(&of); err != nil && unfinished {
 		return Report{}, err
 	}
 	plan, err := r.planner.newPlan(PlanRollback)
@@ -232,7 +232,7 @@ func (r *restoration) restoreOldDirs(ctx context.Context, of Plan, unfinished bo
 		return Report{}, err
 	}
 	plan.Of, plan.Request.From, plan.Lost = of.Run, "before:"+of.Run, of.Lost
-	p, err := r.planner.planOn(ctx, &plan, func(g *groundwork) (_ *databaseSource, err error) {
+	p, err := r.planner.planOn(ctx, &plan, func(g *planInputs) (_ *databaseSource, err error) {
 		if plan.Discards, err = r.fleet.countDiscards(ctx, of, g.o); err != nil {
 			return nil, err
 		}
@@ -347,7 +347,7 @@ func (r *restoration) repeatAllow(ctx context.Context, plan Plan) error {
 	if err := x.refresh(ctx); err != nil {
 		return err
 	}
-	if _, err := x.restarter().decideStart(ctx); err != nil || x.staysDown {
+	if _, err := x.decideStart(ctx); err != nil || x.staysDown {
 		return err
 	}
 	return x.applyAll(ctx, hostapi.ActAllow)
@@ -356,7 +356,7 @@ func (r *restoration) repeatAllow(ctx context.Context, plan Plan) error {
 // canStartAfter reports whether this call starts members that an undone run has left stopped: with WithoutHold, or
 // because their quorum has come back. After a later run, the members have other data.
 func (r *restoration) canStartAfter(ctx context.Context, undone Plan) bool {
-	if !undone.reverts() || undone.retires() || !r.roster.hasAgentsToHold(&undone) {
+	if !undone.reverts() || undone.retires() || !r.agentSet.hasAgentsToHold(&undone) {
 		return false
 	}
 	if last, err := r.fleet.latest(ctx); err != nil || last == nil || last.Plan.Run != undone.Run {
@@ -369,7 +369,7 @@ func (r *restoration) canStartAfter(ctx context.Context, undone Plan) bool {
 	if x.refresh(ctx) != nil || x.all(func(s hostapi.State) bool { return !s.Inhibited }) {
 		return false
 	}
-	serving, _ := x.restarter().decideStart(ctx) // after an error, nothing is started
+	serving, _ := x.decideStart(ctx) // after an error, nothing is started
 	return len(serving) > 0
 }
 

@@ -51,7 +51,7 @@ func TestNextOfRetirement(t *testing.T) {
 	r := newRestoration(&Options{Cluster: "dcs", Command: "requorum"}, intent{Without: []string{"a", "b"}})
 	x := &execution{parts: r.parts, plan: &Plan{Kind: PlanRestore, Steps: []Step{{Kind: StepStop}, {Kind: StepRevert},
 		{Kind: StepDiscard}, {Kind: StepEnd}}}}
-	got := x.plan.kind().next(x.reporter(), true)
+	got := x.plan.kind().next(x, true)
 	if len(got) != 1 || strings.Contains(got[0].String(), "--without") ||
 		!slices.Contains(strings.Fields(got[0].String()), "rollback") {
 		t.Errorf("next %q", got)

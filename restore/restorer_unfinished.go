@@ -28,26 +28,26 @@ type outdatedRun struct {
 }
 
 // note describes for a person what happens to the run.
-func (u *outdatedRun) note() string {
-	if u.opened {
+func (r *outdatedRun) note() string {
+	if r.opened {
 		return fmt.Sprintf("run %s of %s cannot be resumed: %s. It is ended, and the restore is planned anew",
-			u.plan.Run, stamp(u.plan.Started), u.why)
+			r.plan.Run, stamp(r.plan.Started), r.why)
 	}
 	return fmt.Sprintf("run %s of %s had changed no data dir and is planned anew: %s",
-		u.plan.Run, stamp(u.plan.Started), u.why)
+		r.plan.Run, stamp(r.plan.Started), r.why)
 }
 
 // mark writes into a new plan which unfinished run it replaces. u can be nil.
-func (u *outdatedRun) mark(plan *Plan) {
+func (r *outdatedRun) mark(plan *Plan) {
 	switch {
-	case u == nil:
+	case r == nil:
 		return
-	case u.opened:
-		plan.Ends = u.plan.Run
+	case r.opened:
+		plan.Ends = r.plan.Run
 	default:
-		plan.Run = u.plan.Run
+		plan.Run = r.plan.Run
 	}
-	plan.Notes = append(plan.Notes, u.note())
+	plan.Notes = append(plan.Notes, r.note())
 }
 
 // judgeUnfinished applies [decide.JudgeUnfinished] to the last run. It returns nil if the run keeps its plan: the
@@ -295,7 +295,7 @@ func (r *restoration) endRun(ctx context.Context, plan Plan) error {
 		if err := release.askAgents(ctx); err != nil {
 			err = fmt.Errorf("nothing that this command asks for was done; repeat it "+
 				"after the run, or with --replace-healthy %s for a restore: %w", r.Cluster, err)
-			return x.reporter().describeStop(ctx, StepAgents, err)
+			return x.describeStop(ctx, StepAgents, err)
 		}
 		for _, v := range release.verdicts { // this run gets no report
 			r.Progress.Say("%s is released: %s", v.Name, history.JoinNotes(v.Verdict, v.Next))

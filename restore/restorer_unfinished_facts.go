@@ -45,7 +45,7 @@ func (in *runInspector) gatherRun() decide.UnfinishedRun {
 // InspectHosts reads the journals and data dirs. It fails if the run holds agents that are no longer configured.
 func (in *runInspector) InspectHosts(ctx context.Context) (decide.HostJournals, error) {
 	plan := in.last.Plan
-	if err := in.roster.checkHeldAgents(&plan); err != nil {
+	if err := in.agentSet.checkHeldAgents(&plan); err != nil {
 		return decide.HostJournals{}, err
 	}
 
@@ -71,7 +71,7 @@ func (in *runInspector) InspectHosts(ctx context.Context) (decide.HostJournals, 
 		HasExchanged:   !noneExchanged(states),
 		HasLostDir:     isOpened && plan.lostDir(states) != "",
 		IsOtherStopped: plan.Kind == PlanReplace && slices.ContainsFunc(in.targets(), isOtherStopped),
-		NeedsNewHold:   in.roster.needsNewHold(&plan, states),
+		NeedsNewHold:   in.agentSet.needsNewHold(&plan, states),
 	}, nil
 }
 

@@ -11,17 +11,17 @@ import (
 
 // This file has the commands that follow a run that has stopped.
 
-// repeat returns the choice to call a command with the answers of this run.
-func (x reporter) repeat(verb, note string) message.Choice {
+// repeatCommand returns the choice to call a command with the answers of this run.
+func (x *execution) repeatCommand(verb, note string) message.Choice {
 	return message.Choice{Command: x.command(verb).With(x.repeatFlags()...), Note: note}
 }
 
 // nextOfRestore returns the commands for a restore that has stopped.
-func (x reporter) nextOfRestore(begun bool) []message.Choice {
+func (x *execution) nextOfRestore(begun bool) []message.Choice {
 	if !begun {
-		return []message.Choice{x.repeat("restore", "begins anew; nothing was changed")}
+		return []message.Choice{x.repeatCommand("restore", "begins anew; nothing was changed")}
 	}
-	back := x.repeat("rollback", "puts everything back as it was; no new member has run")
+	back := x.repeatCommand("rollback", "puts everything back as it was; no new member has run")
 	switch {
 	case x.opened() && x.plan.Disks != nil && !x.plan.KeepsUsableData():
 		return x.offerResume("restore")
@@ -35,10 +35,10 @@ func (x reporter) nextOfRestore(begun bool) []message.Choice {
 }
 
 // nextWithout returns the commands for a restore that has lost the way to some hosts.
-func (x reporter) nextWithout(lost []string, states map[string]hostapi.State) []message.Choice {
-	next := []message.Choice{x.repeat("rollback", "undoes it on the others")}
+func (x *execution) nextWithout(lost []string, states map[string]hostapi.State) []message.Choice {
+	next := []message.Choice{x.repeatCommand("rollback", "undoes it on the others")}
 	if x.plan.opened(states) { // whose old dirs may have been lost before the run
-		next = append(next, x.repeat("restore", "ends this run, and plans anew without it"))
+		next = append(next, x.repeatCommand("restore", "ends this run, and plans anew without it"))
 	}
 	for i, c := range next {
 		next[i] = c.With(message.Each("--without", lost...)...).OnlyIf(strings.Join(lost, ", ") + " is lost")
@@ -47,10 +47,10 @@ func (x reporter) nextWithout(lost []string, states map[string]hostapi.State) []
 }
 
 // nextOfRollback returns the commands for a restore from old data dirs that has stopped.
-func (x reporter) nextOfRollback(begun bool) []message.Choice {
+func (x *execution) nextOfRollback(begun bool) []message.Choice {
 	switch {
 	case !begun:
-		return []message.Choice{x.repeat("rollback", "begins anew; nothing was changed")}
+		return []message.Choice{x.repeatCommand("rollback", "begins anew; nothing was changed")}
 	case x.DiscardWrites:
 		return x.offerResume("rollback", message.Switch("--discard-writes"))
 	}
@@ -59,8 +59,8 @@ func (x reporter) nextOfRollback(begun bool) []message.Choice {
 
 // offerResume returns the commands that resume the run. A cluster that may still serve is asked about again. If agents
 // wait for what cannot come, the command with their flags is the first.
-func (x reporter) offerResume(verb string, flags ...message.Flag) (next []message.Choice) {
-	resume := x.repeat(verb, "continues from here").With(flags...)
+func (x *execution) offerResume(verb string, flags ...message.Flag) (next []message.Choice) {
+	resume := x.repeatCommand(verb, "continues from here").With(flags...)
 	if s := x.plan.step(StepStop); s != nil && s.Done.IsZero() && x.ReplaceHealthy == x.Cluster {
 		resume = resume.With(message.Flag{Name: "--replace-healthy", Value: x.Cluster})
 	}
@@ -84,17 +84,17 @@ func (x reporter) offerResume(verb string, flags ...message.Flag) (next []messag
 }
 
 // nextOfRevert returns the command for a rollback by renames that has stopped.
-func (x reporter) nextOfRevert(bool) []message.Choice {
-	return []message.Choice{x.repeat("rollback", "continues to put the old data dirs back")}
+func (x *execution) nextOfRevert(bool) []message.Choice {
+	return []message.Choice{x.repeatCommand("rollback", "continues to put the old data dirs back")}
 }
 
 // nextOfRetirement returns the command for a retirement that has stopped.
-func (x reporter) nextOfRetirement(bool) []message.Choice {
+func (x *execution) nextOfRetirement(bool) []message.Choice {
 	return []message.Choice{{Command: x.command("rollback"), Note: "continues to put the old data dir back"}}
 }
 
 // nextOfReplacement returns the commands for a replacement that has stopped.
-func (x reporter) nextOfReplacement(bool) []message.Choice {
+func (x *execution) nextOfReplacement(bool) []message.Choice {
 	back := "starts what was there before; the cluster has not removed it yet"
 	if x.plan.isRemovalBegun() {
 		back = "abandons the replacement, and removes its learner"
@@ -104,7 +104,7 @@ func (x reporter) nextOfReplacement(bool) []message.Choice {
 }
 
 // nextOfAbandonment returns the command for an abandonment that has stopped.
-func (x reporter) nextOfAbandonment(bool) []message.Choice {
+func (x *execution) nextOfAbandonment(bool) []message.Choice {
 	return []message.Choice{{Command: x.command("rollback", x.plan.Run).With(message.Each("--without", x.plan.Lost...)...),
 		Note: "continues to abandon the replacement"}}
 }
@@ -115,7 +115,7 @@ func (x reporter) nextOfAbandonment(bool) []message.Choice {
 const newControlPlane = "; a new machine needs kubectl delete node and kubeadm join --control-plane instead"
 
 // offerAdding returns the error of a run that lacks only these members, with the one way to add them.
-func (x reporter) offerAdding(names []string) error {
+func (x *execution) offerAdding(names []string) error {
 	var next *message.Choice
 	for _, name := range slices.Backward(names) {
 		next = &message.Choice{Command: x.command("replace-member", name), Then: next}

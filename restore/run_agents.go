@@ -17,7 +17,7 @@ import (
 // holdLate makes a run of an earlier format prepare its database again, so that its agents open held. That is possible
 // until a member is exchanged.
 func (x *execution) holdLate(ctx context.Context) error {
-	if x.plan.Format >= heldFormat || x.plan.step(StepPrepare) == nil || len(x.roster.heldAgents(x.plan)) == 0 {
+	if x.plan.Format >= heldFormat || x.plan.step(StepPrepare) == nil || len(x.agentSet.heldAgents(x.plan)) == 0 {
 		return nil
 	}
 	if err := x.refresh(ctx); err != nil {
@@ -40,7 +40,7 @@ func (x *execution) gate(ctx context.Context) error {
 			(x.resumed || x.waiting.Person+x.plan.seconds() > brief)
 		x.plan.Gate[name] = b
 	}
-	answers, err := agents.Gate(ctx, x.roster.agentsOf(x.plan), nil, x.plan.Gate)
+	answers, err := agents.Gate(ctx, x.agentSet.agentsOf(x.plan), nil, x.plan.Gate)
 	if err != nil {
 		return err
 	}
@@ -48,9 +48,9 @@ func (x *execution) gate(ctx context.Context) error {
 		switch {
 		case len(x.plan.Source.Keys) == 0, x.plan.Live != nil: // a live drill has the keys of the last moment
 		case b.Outdated:
-			err = x.recheck().assessUnseenKeys(name + " reports other ones")
+			err = x.assessUnseenKeys(name + " reports other ones")
 		case b.Served && !x.plan.Gate[name].Served && len(x.plan.Disks) == 0:
-			err = x.recheck().assessUnseenKeys(name + " has seen an etcd that served")
+			err = x.assessUnseenKeys(name + " has seen an etcd that served")
 		case b.Unwatched: // a new plan would know less: the programs no longer answer
 			x.plan.Source.KeysInDoubt = true
 			x.addNote("%s was stopped or restarted after the plan, and may have had newer settings: check them", name)
@@ -67,7 +67,7 @@ func (x *execution) gate(ctx context.Context) error {
 // and the remaining steps are done.
 func (x *execution) askAgents(ctx context.Context) error {
 	x.verdicts = nil
-	if len(x.roster.agentsOf(x.plan)) == 0 {
+	if len(x.agentSet.agentsOf(x.plan)) == 0 {
 		return nil
 	}
 	c, err := x.Connect(clientURLs(x.targets()))
@@ -119,14 +119,14 @@ func (x *execution) askAgents(ctx context.Context) error {
 
 // reportWaiting returns a function that shows a person when clients can work, and why a verdict is not final.
 func (x *execution) reportWaiting() func(agents.Verdict) {
-	configured := x.roster.agentsOf(x.plan)
+	configured := x.agentSet.agentsOf(x.plan)
 	watch := watcher{say: x.Progress.Say, now: x.Now, since: x.healthyAt, brief: len(configured) > fewAgents+1}
 	explain := watch.report
 	if n := x.narrator(); n != nil {
 		explain = n.Waiting
 	}
 
-	usable := usableReporter{say: x.Progress.Say, hasSeveral: len(x.roster.heldAgents(x.plan)) > 1}
+	usable := usableReporter{say: x.Progress.Say, hasSeveral: len(x.agentSet.heldAgents(x.plan)) > 1}
 	return func(v agents.Verdict) {
 		usable.report(v)
 		explain(v)
@@ -135,7 +135,7 @@ func (x *execution) reportWaiting() func(agents.Verdict) {
 
 // noteLateSettings adds a note if the operator gives settings to a resumed run that has planned with others.
 func (x *execution) noteLateSettings() {
-	for _, scope := range x.roster.unusedSettings(x.plan) {
+	for _, scope := range x.agentSet.unusedSettings(x.plan) {
 		x.addNote("--patroni-config %s is not used, because the run has its settings already: apply them afterwards "+
 			"with `patronictl edit-config --replace`", scope)
 	}
@@ -152,7 +152,7 @@ func (x *execution) proveClients(ctx context.Context) (detail string, err error)
 	if err != nil {
 		return "", err
 	}
-	if len(x.verdicts)+len(x.roster.agentsOf(x.plan)) == 0 {
+	if len(x.verdicts)+len(x.agentSet.agentsOf(x.plan)) == 0 {
 		return "none configured", nil
 	}
 	back := 0

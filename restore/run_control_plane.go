@@ -84,7 +84,7 @@ func (x *execution) describeHalt(ctx context.Context) agents.ControlPlaneHalt {
 // skipUninstalled returns the agents to wait for, and the verdicts on the others. On new machines, the installer of a
 // control plane runs after the restore of its external etcd, so no API server can return before.
 func (x *execution) skipUninstalled(ctx context.Context) (awaited []agents.Configured, skipped []agents.Verdict) {
-	all := x.roster.agentsOf(x.plan)
+	all := x.agentSet.agentsOf(x.plan)
 	isKubernetes := func(c agents.Configured) bool { return c.Kind == "kubernetes" }
 	if len(x.APIServers) == 0 || !slices.ContainsFunc(all, isKubernetes) {
 		return all, nil

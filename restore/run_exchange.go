@@ -91,7 +91,7 @@ func (x *execution) stop(ctx context.Context) error {
 			}
 		}
 		if len(running) == 0 {
-			return x.recheck().refuseOvertaken(ctx)
+			return x.refuseOvertaken(ctx)
 		}
 		x.noteEvent("%v was started by somebody else after it had been stopped; it is stopped again", running)
 	}
@@ -238,8 +238,8 @@ func (x *execution) revert(ctx context.Context) error {
 
 // executeRevert asks for confirmation, and puts the old dirs of a run back.
 func executeRevert(ctx context.Context, r *parts, plan Plan, resumed bool, begun time.Time) (Report, error) {
-	if !plan.reverts() || (r.WithoutHold || !resumed) && r.roster.hasAgentsToHold(&plan) && !plan.retires() {
-		plan.Abandoned, plan.Steps, plan.Notes = true, r.planSteps(&revertRun), r.roster.revertNotes(plan)
+	if !plan.reverts() || (r.WithoutHold || !resumed) && r.agentSet.hasAgentsToHold(&plan) && !plan.retires() {
+		plan.Abandoned, plan.Steps, plan.Notes = true, r.planSteps(&revertRun), r.agentSet.revertNotes(plan)
 	}
 	return executeUndo(ctx, r, plan, resumed, begun)
 }

@@ -24,7 +24,7 @@ type parts struct {
 	spool    *spool
 	fleet    *fleet
 	archive  *storedBackups
-	roster   *roster
+	agentSet *agentSet
 	disks    *diskReader
 	gatherer *gatherer
 	sources  *sourceFinder
@@ -37,12 +37,12 @@ func newParts(c *call) *parts {
 	p.spool = &spool{call: c}
 	p.fleet = &fleet{call: c}
 	p.archive = &storedBackups{call: c, create: p.spool.createTemp}
-	p.roster = &roster{call: c, fleet: p.fleet, archive: p.archive}
+	p.agentSet = &agentSet{call: c, fleet: p.fleet, archive: p.archive}
 	p.disks = &diskReader{call: c, spool: p.spool, fleet: p.fleet}
 	p.gatherer = &gatherer{call: c, fleet: p.fleet, archive: p.archive, disks: p.disks}
 	p.sources = &sourceFinder{call: c, spool: p.spool, archive: p.archive, disks: p.disks, gatherer: p.gatherer}
-	p.preparer = &preparer{call: c, spool: p.spool, roster: p.roster}
-	p.planner = &planner{call: c, spool: p.spool, fleet: p.fleet, archive: p.archive, roster: p.roster, disks: p.disks,
+	p.preparer = &preparer{call: c, spool: p.spool, agentSet: p.agentSet}
+	p.planner = &planner{call: c, spool: p.spool, fleet: p.fleet, archive: p.archive, agentSet: p.agentSet, disks: p.disks,
 		gatherer: p.gatherer, sources: p.sources, preparer: p.preparer,
 		stepsOf: func(plan *Plan) []Step { return c.planSteps(plan.kind()) }}
 	return p
@@ -96,7 +96,7 @@ func (x *execution) confirm(ctx context.Context) (Report, error) {
 				err = ErrDeclined
 			}
 			if err == nil {
-				err = x.recheck().checkAgain(ctx)
+				err = x.checkAgain(ctx)
 			}
 		}
 		if err != nil {
@@ -113,9 +113,9 @@ func (x *execution) confirm(ctx context.Context) (Report, error) {
 }
 
 // endDryRun shows a plan unless planning has failed, and returns the error with which a dry run ends.
-func (r *call) endDryRun(ctx context.Context, plan Plan, failure error) error {
-	if failure == nil && r.Confirm != nil {
-		_, failure = r.Confirm(ctx, plan.shown())
+func (c *call) endDryRun(ctx context.Context, plan Plan, failure error) error {
+	if failure == nil && c.Confirm != nil {
+		_, failure = c.Confirm(ctx, plan.shown())
 	}
 	return cmp.Or(failure, ErrDeclined)
 }
@@ -148,9 +148,9 @@ func (x *execution) execute(ctx context.Context) (Report, error) {
 		if errors.Is(err, ErrLocked) || context.Cause(ctx) != nil {
 			return Report{}, err
 		}
-		return Report{}, x.reporter().describeStop(ctx, StepLock, err)
+		return Report{}, x.describeStop(ctx, StepLock, err)
 	}
-	x.recheck().noteInterim(ctx)
+	x.noteInterim(ctx)
 	if n := x.narrator(); n != nil {
 		n.Begin(x.plan.shown(), x.resumed)
 	}
@@ -160,7 +160,7 @@ func (x *execution) execute(ctx context.Context) (Report, error) {
 	beats.Go(func() { x.renewLocks(ctx, cancel) })
 	defer beats.Wait()
 	defer cancel(nil)
-	x.recorder().createHolds(ctx)
+	x.createHolds(ctx)
 	err := x.reclaimLostDirs(ctx)
 	if err == nil {
 		err = x.holdLate(ctx)
@@ -168,7 +168,7 @@ func (x *execution) execute(ctx context.Context) (Report, error) {
 	if err != nil {
 		cancel(nil)
 		beats.Wait()
-		return x.reporter().reportStop(ctx, StepPrepare, err)
+		return x.reportStop(ctx, StepPrepare, err)
 	}
 
 	for i := range x.plan.Steps {
@@ -180,12 +180,12 @@ func (x *execution) execute(ctx context.Context) (Report, error) {
 			cancel(nil)
 			beats.Wait()
 			if refusal, ok := errors.AsType[overtakenError](err); ok {
-				return x.recheck().putBack(whole, refusal)
+				return x.putBack(whole, refusal)
 			}
-			return x.reporter().reportStop(ctx, step.Kind, err)
+			return x.reportStop(ctx, step.Kind, err)
 		}
 	}
-	return x.reporter().outcome()
+	return x.outcome()
 }
 
 // runStep does one step unless the hosts show that it is done.
@@ -390,7 +390,7 @@ func (x *execution) noteEvent(format string, args ...any) {
 // reloadSource returns the source that the plan has staged.
 func (x *execution) reloadSource(ctx context.Context) (*databaseSource, error) {
 	if x.plan.Live != nil && x.plan.Live.Failure == "" && x.isExchangeBegun() {
-		return x.catcher().reload(ctx)
+		return x.reloadWithLog(ctx)
 	}
 	return x.sources.reloadSource(ctx, x.plan)
 }
@@ -425,7 +425,7 @@ func (x *execution) prepareAgain(ctx context.Context) error {
 	report := db.State
 	if x.plan.Gate == nil {
 		stored := sync.OnceValue(func() *history.History { return history.Load(ctx, x.backupRepository()) })
-		if err := x.roster.planAgents(ctx, stored, x.plan, p, nil); err != nil {
+		if err := x.agentSet.planAgents(ctx, stored, x.plan, p, nil); err != nil {
 			return err
 		}
 	}
@@ -458,7 +458,7 @@ func (x *execution) supersede(ctx context.Context, of Plan) error {
 	if err := old.lockAll(ctx); err != nil {
 		return err
 	}
-	if err := x.recorder().releaseHolds(ctx, of.Run); err != nil {
+	if err := x.releaseHolds(ctx, of.Run); err != nil {
 		x.addNote("the hold of run %s could not be released, so nothing is expired until it is: %v", of.Run, err)
 	}
 	if err := x.spool.remove(of.Run); err != nil { // a killed run has not removed it

@@ -16,7 +16,7 @@ var hostlessRun = runKind{steps: []*stepDefinition{&proveStep, &agentsStep, &rec
 var recordStep = stepDefinition{
 	kind: StepEnd,
 	does: "record the restore in the stores, if this machine may write and sign",
-	run:  as(withoutDetail(recorder.recordHostless)),
+	run:  withoutDetail((*execution).recordHostless),
 }
 
 // recordWait limits the wait for a store that may not take the record. The restore is complete without it.
@@ -40,15 +40,15 @@ func (x *execution) executeHostless(ctx context.Context) (Report, error) {
 			err = &message.Error{Err: err, Offer: message.Of(message.Repeat().Noting("continues to wait"))}
 		}
 		if err != nil {
-			return x.reporter().report(err), err
+			return x.report(err), err
 		}
 	}
-	return x.reporter().outcome()
+	return x.outcome()
 }
 
 // recordHostless opens the new line, takes its first backup, and writes the record. If the stores refuse the line, the
 // report says so, and the run still succeeds.
-func (x recorder) recordHostless(ctx context.Context) error {
+func (x *execution) recordHostless(ctx context.Context) error {
 	if x.Repository == nil {
 		return nil
 	}

@@ -111,8 +111,8 @@ func (x *execution) hasSource(ctx context.Context) bool {
 }
 
 // isDamagedBackup reports whether every copy of a backup turns out to be damaged before ctx ends.
-func (ar *storedBackups) isDamagedBackup(ctx context.Context, snap catalog.Snapshot) bool {
-	repo := ar.backupRepository()
+func (sb *storedBackups) isDamagedBackup(ctx context.Context, snap catalog.Snapshot) bool {
+	repo := sb.backupRepository()
 	return !slices.ContainsFunc(snap.Stores, func(store string) bool {
 		m, err := repo.Manifest(ctx, snap.In(store))
 		if err == nil {

@@ -22,7 +22,7 @@ var liveRun = runKind{
 	steps: []*stepDefinition{beforeStop(prepareStep), beforeStop(stageStep), &rehearseStep, &failsafeStep, &stopStep,
 		&catchUpStep, &gateStep, &exchangeStep, &allowStep, &startStep, &proveStep, &resumeStep, &agentsStep,
 		&backupStep, &endStep},
-	next: reporter.nextOfRestore,
+	next: (*execution).nextOfRestore,
 }
 
 var (
@@ -30,7 +30,7 @@ var (
 		kind:    stepRehearse,
 		does:    "try to add the later writes to the backup, from a member's raft log",
 		expects: "a raft log that reaches back to the backup",
-		run:     as(catcher.rehearse),
+		run:     (*execution).rehearse,
 		done:    (*execution).isStopBegun,
 	}
 	failsafeStep = stepDefinition{
@@ -45,7 +45,7 @@ var (
 		kind:    stepCatchUp,
 		does:    "add all writes up to the stop, and build the new data dirs again",
 		expects: "a backup and a raft log that together give what the members had",
-		run:     as(catcher.catchUp),
+		run:     (*execution).catchUp,
 		done:    (*execution).isExchangeBegun,
 		changes: true,
 	}
@@ -140,5 +140,5 @@ func (x *execution) endReverted(ctx context.Context) error {
 	if x.plan.Live != nil && !x.staysDown {
 		x.endKeeping(ctx)
 	}
-	return x.recorder().end(ctx)
+	return x.end(ctx)
 }

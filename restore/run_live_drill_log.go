@@ -25,11 +25,6 @@ import (
 // logStage is the stage of catch-up that has failed if the old disks are restored.
 const logStage = "raft-log"
 
-// A catcher brings the backup of a live drill up to date.
-type catcher struct{ *execution }
-
-func (x *execution) catcher() catcher { return catcher{x} }
-
 // A fetchedBackup is the backup of a live drill, in a file without a name. It is fetched while etcd serves.
 type fetchedBackup struct {
 	file      *os.File
@@ -45,17 +40,17 @@ func (b *fetchedBackup) close() {
 }
 
 // quietPreparer returns a preparer that reports no stages, for work that repeats those of the plan.
-func (x catcher) quietPreparer() *preparer {
+func (x *execution) quietPreparer() *preparer {
 	quiet := *x.call
 	quiet.Progress = &stageClock{Progress: progress.Discard{}, now: x.Now}
 	files := &spool{call: &quiet}
 	return &preparer{call: &quiet, spool: files,
-		roster: &roster{call: &quiet, fleet: &fleet{call: &quiet},
+		agentSet: &agentSet{call: &quiet, fleet: &fleet{call: &quiet},
 			archive: &storedBackups{call: &quiet, create: files.createTemp}}}
 }
 
 // fetchBackup sets x.fetched, unless this process has done that.
-func (x catcher) fetchBackup(ctx context.Context) error {
+func (x *execution) fetchBackup(ctx context.Context) error {
 	if x.fetched != nil {
 		return nil
 	}
@@ -76,7 +71,7 @@ func (x catcher) fetchBackup(ctx context.Context) error {
 }
 
 // readDisks returns the old disks of the members, the one with the longest raft log first.
-func (x catcher) readDisks(ctx context.Context) ([]history.Disk, error) {
+func (x *execution) readDisks(ctx context.Context) ([]history.Disk, error) {
 	disks, unreadable, err := x.disks.survivors(ctx, nil, x.plan.Run)
 	if err == nil && len(disks) == 0 {
 		err = errors.Join(append([]error{errors.New("no member has a raft log")}, unreadable...)...)
@@ -85,7 +80,7 @@ func (x catcher) readDisks(ctx context.Context) ([]history.Disk, error) {
 }
 
 // withLog returns the backup with the raft log of a disk as a source.
-func (x catcher) withLog(ctx context.Context, d history.Disk) (*databaseSource, error) {
+func (x *execution) withLog(ctx context.Context, d history.Disk) (*databaseSource, error) {
 	if err := x.fetchBackup(ctx); err != nil {
 		return nil, err
 	}
@@ -110,7 +105,7 @@ func (x catcher) withLog(ctx context.Context, d history.Disk) (*databaseSource, 
 }
 
 // applyLog writes the backup to dst, with all later entries of a raft log. doubt is why it may lack writes, or "".
-func (x catcher) applyLog(ctx context.Context, d history.Disk, dst *os.File) (doubt string, err error) {
+func (x *execution) applyLog(ctx context.Context, d history.Disk, dst *os.File) (doubt string, err error) {
 	dir, err := makeReplayDir(dst)
 	if err != nil {
 		return "", err
@@ -152,8 +147,8 @@ func (b *fetchedBackup) copyTo(ctx context.Context, path string) error {
 }
 
 // rehearse adds the raft log to the backup while etcd serves, and discards the result.
-func (x catcher) rehearse(ctx context.Context) (string, error) {
-	src, err := x.reload(ctx)
+func (x *execution) rehearse(ctx context.Context) (string, error) {
+	src, err := x.reloadWithLog(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -165,8 +160,8 @@ func (x catcher) rehearse(ctx context.Context) (string, error) {
 	return catalog.Count(db.State.Revision-x.plan.Source.Revision, "revision") + " after the backup", nil
 }
 
-// reload returns the backup with the longest raft log, also if the run has put that aside.
-func (x catcher) reload(ctx context.Context) (*databaseSource, error) {
+// reloadWithLog returns the backup with the longest raft log, also if the run has put that aside.
+func (x *execution) reloadWithLog(ctx context.Context) (*databaseSource, error) {
 	disks, err := x.readDisks(ctx)
 	if err != nil {
 		return nil, err
@@ -175,7 +170,7 @@ func (x catcher) reload(ctx context.Context) (*databaseSource, error) {
 }
 
 // catchUp stages all that the stopped members had: the backup with a raft log, or else the data of the best disk.
-func (x catcher) catchUp(ctx context.Context) (string, error) {
+func (x *execution) catchUp(ctx context.Context) (string, error) {
 	disks, err := x.readDisks(ctx)
 	if err != nil {
 		return "", err
@@ -200,10 +195,10 @@ func (x catcher) catchUp(ctx context.Context) (string, error) {
 	}
 	src := x.disks.recoveredSource(disks[0], disks, "survivor")
 	src.ID, src.Where, src.Line = disks[0].Name, x.disks.candidateOf(disks[0], src.Kind).Where, x.plan.Source.Line
-	return "from the disk of " + src.ID, x.install(ctx, src, nil)
+	return "from the disk of " + src.ID, x.installCaughtUp(ctx, src, nil)
 }
 
-func (x catcher) installWithLog(ctx context.Context, disks []history.Disk) error {
+func (x *execution) installWithLog(ctx context.Context, disks []history.Disk) error {
 	if gap := x.disks.describeGap(disks); gap != "" {
 		return errors.New(gap)
 	}
@@ -216,11 +211,12 @@ func (x catcher) installWithLog(ctx context.Context, disks []history.Disk) error
 	if err != nil {
 		return err
 	}
-	return x.install(ctx, src, own.Log)
+	return x.installCaughtUp(ctx, src, own.Log)
 }
 
-// install prepares and stages a source in the place of the plan's. own is a database that it must agree with, or nil.
-func (x catcher) install(ctx context.Context, src *databaseSource, own *hostapi.RaftLog) error {
+// installCaughtUp prepares and stages a source in the place of the plan's. own is a database that it must agree with,
+// or nil.
+func (x *execution) installCaughtUp(ctx context.Context, src *databaseSource, own *hostapi.RaftLog) error {
 	x.prepared.close()
 	x.prepared = nil
 	quiet := x.quietPreparer()

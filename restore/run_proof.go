@@ -22,11 +22,10 @@ const (
 	healthPoll = 50 * time.Millisecond
 )
 
-// A prover proves that a new cluster serves what was planned.
-type prover struct{ *execution }
+// This file proves that a new cluster serves what was planned.
 
 // prove waits until every member is healthy, and compares identities and content with the prediction.
-func (x prover) prove(ctx context.Context) (string, error) {
+func (x *execution) prove(ctx context.Context) (string, error) {
 	c, err := x.Connect(clientURLs(x.targets()))
 	if err != nil {
 		return "", fmt.Errorf("connect to cluster %s: %w", x.Cluster, err)
@@ -41,13 +40,13 @@ func (x prover) prove(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	x.recorder().announceProof(ctx)
+	x.announceProof(ctx)
 	return catalog.Count(members, "member") + " healthy", nil
 }
 
 // retryProof repeats a proof that an election or a lost answer interrupted, for up to HealthDeadline. A new cluster on
 // a busy machine may have both. All other errors are final.
-func (x prover) retryProof(ctx context.Context, proof func() error) error {
+func (x *execution) retryProof(ctx context.Context, proof func() error) error {
 	for begun := time.Now(); ; {
 		err := proof()
 		if err == nil || !errors.Is(err, etcd.ErrNoLeader) && !errors.Is(err, etcd.ErrUnreachable) ||
@@ -63,7 +62,7 @@ func (x prover) retryProof(ctx context.Context, proof func() error) error {
 
 // proveOnce tries the proof once and returns the number of members. It does not compare the content twice, because the
 // key that the proof writes makes etcd 3.4 forget the hash.
-func (x prover) proveOnce(ctx context.Context, c *etcd.Client) (members int, err error) {
+func (x *execution) proveOnce(ctx context.Context, c *etcd.Client) (members int, err error) {
 	statuses, err := x.waitHealthy(ctx, c)
 	if err != nil {
 		return 0, err
@@ -106,7 +105,7 @@ func (x *execution) noteHealthy(ctx context.Context) {
 }
 
 // announceServing reports that the outage of etcd has ended. The rest of the run can take as long again.
-func (x prover) announceServing() {
+func (x *execution) announceServing() {
 	if !x.Sandbox && !x.isHostless {
 		x.Progress.Say("  ok  etcd is up, and accepts clients")
 	}
@@ -114,7 +113,7 @@ func (x prover) announceServing() {
 
 // proveCount compares the number of keys with that of the source, less the removed ones. The hash cannot show keys that
 // the preparation has lost, because it is predicted from the prepared file.
-func (x prover) proveCount(ctx context.Context, c *etcd.Client, s etcd.MemberStatus) error {
+func (x *execution) proveCount(ctx context.Context, c *etcd.Client, s etcd.MemberStatus) error {
 	want := x.plan.Prepared
 	keys, err := c.CountKeysAt(ctx, s.Endpoint, want.Revision)
 	switch {
@@ -130,7 +129,7 @@ func (x prover) proveCount(ctx context.Context, c *etcd.Client, s etcd.MemberSta
 }
 
 // checkAlarms returns an error if the new cluster has alarms. The database had no alarms.
-func (x prover) checkAlarms(statuses []etcd.MemberStatus) error {
+func (x *execution) checkAlarms(statuses []etcd.MemberStatus) error {
 	raised := map[string]bool{}
 	full := false
 	for _, s := range statuses {
@@ -158,7 +157,7 @@ func (x prover) checkAlarms(statuses []etcd.MemberStatus) error {
 }
 
 // waitHealthy waits until all members have the predicted identities and a leader, and serve.
-func (x prover) waitHealthy(ctx context.Context, c *etcd.Client) ([]etcd.MemberStatus, error) {
+func (x *execution) waitHealthy(ctx context.Context, c *etcd.Client) ([]etcd.MemberStatus, error) {
 	deadline := time.NewTimer(x.HealthDeadline)
 	defer deadline.Stop()
 	targets := x.targets()
@@ -207,7 +206,7 @@ type exitRecord struct {
 
 // checkRunning returns an error if a started member does not run: its etcd has ended and is not restarted, or is
 // restarted again and again. exits has the last result for each member.
-func (x prover) checkRunning(ctx context.Context, targets []hostapi.Placed, statuses []etcd.MemberStatus,
+func (x *execution) checkRunning(ctx context.Context, targets []hostapi.Placed, statuses []etcd.MemberStatus,
 	looks map[string]exitRecord) error {
 	for i, m := range targets {
 		if statuses[i].Err == nil || m.On == nil { // a hostless plan has no host to ask
@@ -257,7 +256,7 @@ func checkExit(m hostapi.Placed, s hostapi.State, looks map[string]exitRecord) e
 }
 
 // checkIdentities returns why to wait for the members, and an error if waiting does not help.
-func (x prover) checkIdentities(targets []hostapi.Placed, statuses []etcd.MemberStatus) (waiting, err error) {
+func (x *execution) checkIdentities(targets []hostapi.Placed, statuses []etcd.MemberStatus) (waiting, err error) {
 	want := x.plan.Prepared
 	for i, s := range statuses {
 		name := targets[i].Name
@@ -305,7 +304,7 @@ func firstUnhealthy(targets []hostapi.Placed, health []etcd.MemberHealth) error 
 
 // proveContent compares every member's hash at the opened revision with the prediction. A hash stalls the clients of
 // its member, so all members compute it at the same time, and the cluster is slow only once.
-func (x prover) proveContent(ctx context.Context, c *etcd.Client, statuses []etcd.MemberStatus) error {
+func (x *execution) proveContent(ctx context.Context, c *etcd.Client, statuses []etcd.MemberStatus) error {
 	want := etcd.Hash{Hash: x.plan.Prepared.Hash, CompactRevision: x.plan.Prepared.HashCompactRev,
 		Revision: x.plan.Prepared.Revision}
 	x.members = make([]ReportMember, len(statuses))

@@ -55,7 +55,7 @@ func TestEnded(t *testing.T) {
 		looks := map[string]exitRecord{}
 		silent := []etcd.MemberStatus{{Err: errors.New("connection refused")}}
 		for n := range c.states {
-			err := (prover{x}).checkRunning(t.Context(), []hostapi.Placed{m}, silent, looks)
+			err := x.checkRunning(t.Context(), []hostapi.Placed{m}, silent, looks)
 			if (err != nil) != (n+1 == c.after) {
 				t.Errorf("%s: after %d looks: %v", c.name, n+1, err)
 			}
@@ -71,7 +71,7 @@ func TestEnded(t *testing.T) {
 	m := hostapi.Placed{Name: "etcd2", On: h}
 	x, looks := &execution{plan: &Plan{Run: "r1"}}, map[string]exitRecord{}
 	for _, failed := range []error{errors.New("refused"), nil, errors.New("refused")} {
-		if err := (prover{x}).checkRunning(t.Context(), []hostapi.Placed{m}, []etcd.MemberStatus{{Err: failed}},
+		if err := x.checkRunning(t.Context(), []hostapi.Placed{m}, []etcd.MemberStatus{{Err: failed}},
 			looks); err != nil {
 			t.Errorf("it answered in between: %v", err)
 		}
@@ -102,7 +102,7 @@ func TestProofGoesOn(t *testing.T) {
 			x := &execution{parts: restorationOf(&Options{HealthDeadline: time.Minute,
 				Log: slog.New(slog.DiscardHandler)}).parts}
 			begun, attempts := time.Now(), 0
-			err := (prover{x}).retryProof(t.Context(), func() error {
+			err := x.retryProof(t.Context(), func() error {
 				attempts++
 				return c.found[min(attempts, len(c.found))-1]
 			})
@@ -118,7 +118,7 @@ func TestProofGoesOn(t *testing.T) {
 	x := &execution{parts: restorationOf(&Options{HealthDeadline: time.Hour,
 		Log: slog.New(slog.DiscardHandler)}).parts}
 	stopped := errors.New("stopped by interrupt")
-	if err := (prover{x}).retryProof(ctx, func() error { cancel(stopped); return noLeader }); !errors.Is(err, stopped) {
+	if err := x.retryProof(ctx, func() error { cancel(stopped); return noLeader }); !errors.Is(err, stopped) {
 		t.Errorf("interrupted: %v", err)
 	}
 }

@@ -48,14 +48,9 @@ func (p *Plan) withoutIdleClusters(disks []history.Disk) (active []history.Disk,
 	return slices.DeleteFunc(slices.Clone(disks), func(d history.Disk) bool { return !isActive[d.Log.ClusterID] }), planned
 }
 
-// A recheck compares a plan with the cluster, just before the run changes it.
-type recheck struct{ *execution }
-
-func (x *execution) recheck() recheck { return recheck{x} }
-
 // checkAgain repeats the checks of the hosts after a question was open. A replacement has nothing to put back, so it
 // repeats all of its plan.
-func (x recheck) checkAgain(ctx context.Context) error {
+func (x *execution) checkAgain(ctx context.Context) error {
 	if x.plan.Kind == PlanReplace {
 		_, err := x.planner.planReplace(ctx, x.plan.Replace.Member)
 		return err
@@ -71,7 +66,7 @@ func (x recheck) checkAgain(ctx context.Context) error {
 }
 
 // noteInterim adds to the effect of a resumed run that the old cluster has run since the plan.
-func (x recheck) noteInterim(ctx context.Context) {
+func (x *execution) noteInterim(ctx context.Context) {
 	e := x.plan.Effect
 	if !x.resumed || e == nil || e.AfterPlan != "" || x.ReplaceHealthy != x.Cluster && !x.DiscardWrites {
 		return // without a flag, later writes put the run back
@@ -84,7 +79,7 @@ func (x recheck) noteInterim(ctx context.Context) {
 
 // stopUnlessOutdated stops the members, unless those that still run show that the plan is outdated. What is found only
 // after the stop leaves a cluster with agents down.
-func (x recheck) stopUnlessOutdated(ctx context.Context) error {
+func (x *execution) stopUnlessOutdated(ctx context.Context) error {
 	mayServe := x.plan.Kind != PlanRestore || x.ReplaceHealthy == x.Cluster
 	if x.Sandbox || mayServe && (len(x.plan.Source.Keys) == 0 || x.awaitsCatchUp()) {
 		return x.stop(ctx)
@@ -120,7 +115,7 @@ func (x *execution) askOldMembers(ctx context.Context) (*observation, error) {
 
 // findChangedSettings returns a key or an agent whose settings have changed since the plan, or "". Errors are ignored,
 // because the disks and the gate decide after the stop.
-func (x recheck) findChangedSettings(ctx context.Context, serving []string) string {
+func (x *execution) findChangedSettings(ctx context.Context, serving []string) string {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	if c, err := x.Connect(serving); err == nil {
@@ -132,7 +127,7 @@ func (x recheck) findChangedSettings(ctx context.Context, serving []string) stri
 			}
 		}
 	}
-	answers, _ := agents.Gate(ctx, x.roster.heldAgents(x.plan), nil, x.plan.Gate)
+	answers, _ := agents.Gate(ctx, x.agentSet.heldAgents(x.plan), nil, x.plan.Gate)
 	for name, b := range answers {
 		if b.Outdated {
 			return name
@@ -143,7 +138,7 @@ func (x recheck) findChangedSettings(ctx context.Context, serving []string) stri
 
 // assessAgain applies the rules to what has happened since the plan. It notes their warnings, and returns the first
 // refusal as an overtakenError.
-func (x recheck) assessAgain(f decide.Facts) error {
+func (x *execution) assessAgain(f decide.Facts) error {
 	d := x.assess(x.plan.Kind.action(), f)
 	for _, w := range d.Warnings() {
 		x.plan.Source.KeysInDoubt = x.plan.Source.KeysInDoubt || w.Harm == decide.OlderSettings
@@ -157,7 +152,7 @@ func (x recheck) assessAgain(f decide.Facts) error {
 
 // refuseOvertaken compares the disks with what the plan saw. All members must be stopped. If clients have written
 // since, it returns an overtakenError, or adds a note if a flag has given these writes up.
-func (x recheck) refuseOvertaken(ctx context.Context) error {
+func (x *execution) refuseOvertaken(ctx context.Context) error {
 	if x.plan.Disks == nil || x.plan.reverts() || x.awaitsCatchUp() {
 		return nil
 	}
@@ -203,7 +198,7 @@ func (x recheck) refuseOvertaken(ctx context.Context) error {
 
 // refuseOutdatedKeys returns an overtakenError if the best disk shows that a key has changed since the plan has taken
 // its value from the agents.
-func (x recheck) refuseOutdatedKeys(ctx context.Context, disks []history.Disk) error {
+func (x *execution) refuseOutdatedKeys(ctx context.Context, disks []history.Disk) error {
 	disks, planned := x.plan.withoutIdleClusters(disks)
 	if len(x.plan.Source.Keys) == 0 || planned == 0 {
 		return nil
@@ -235,14 +230,14 @@ func (x recheck) refuseOutdatedKeys(ctx context.Context, disks []history.Disk) e
 }
 
 // assessUnseenKeys is assessAgain for the fact that the keys of the agents may have changed since the plan.
-func (x recheck) assessUnseenKeys(why string) error {
+func (x *execution) assessUnseenKeys(why string) error {
 	since := decide.Interim{UnseenSettings: why, LastCopy: x.plan.Source.Kind == "survivor"}
 	return x.assessAgain(decide.Facts{Interim: since})
 }
 
 // findNewWrites applies [decide.FindNewWrites], and returns what shows writes that the plan has not seen, or nil. If
 // such writes can neither be shown nor excluded, it adds the doubts to the plan.
-func (x recheck) findNewWrites(ctx context.Context, disks []history.Disk) (*decide.WriteWitness, error) {
+func (x *execution) findNewWrites(ctx context.Context, disks []history.Disk) (*decide.WriteWitness, error) {
 	planned := decide.PlannedState{
 		Disks:      map[string]history.RaftLog{},
 		Revision:   max(x.plan.Source.Revision, x.plan.diskRevision()),
@@ -272,7 +267,7 @@ func (x recheck) findNewWrites(ctx context.Context, disks []history.Disk) (*deci
 }
 
 // listNewlyStored returns what the stores list now, and did not list for the plan.
-func (x recheck) listNewlyStored(ctx context.Context) (stored decide.NewlyStored, err error) {
+func (x *execution) listNewlyStored(ctx context.Context) (stored decide.NewlyStored, err error) {
 	history, err := x.archive.loadStores(ctx)
 	if err != nil {
 		return stored, err
@@ -321,7 +316,7 @@ func describeWitness(w decide.WriteWitness) string {
 
 // noteUnreadable adds a doubt for each disk that differs from what the plan saw, and does not show how. That puts a
 // run back only for the agents' sake.
-func (x recheck) noteUnreadable(ctx context.Context, unchanged []history.Disk) error {
+func (x *execution) noteUnreadable(ctx context.Context, unchanged []history.Disk) error {
 	if err := x.refresh(ctx); err != nil {
 		return err
 	}
@@ -349,7 +344,7 @@ func (x recheck) noteUnreadable(ctx context.Context, unchanged []history.Disk) e
 }
 
 // addDoubt adds to the effect what the last look has left unknown, unless the plan has named it.
-func (x recheck) addDoubt(doubt string) {
+func (x *execution) addDoubt(doubt string) {
 	if e := x.plan.Effect; e != nil && !strings.Contains(e.Doubt, doubt) {
 		e.Doubt = history.JoinNotes(e.Doubt, doubt)
 		e.Summarize()
@@ -357,7 +352,7 @@ func (x recheck) addDoubt(doubt string) {
 }
 
 // putBack undoes a run that the old cluster has overtaken, and returns the refusal.
-func (x recheck) putBack(ctx context.Context, refusal overtakenError) (Report, error) {
+func (x *execution) putBack(ctx context.Context, refusal overtakenError) (Report, error) {
 	x.Progress.Say("the plan is outdated, so this run is undone")
 	report, err := executeRevert(ctx, x.parts, *x.plan, true, x.begun)
 	if err != nil && !errors.Is(err, ErrPartly) {

@@ -15,14 +15,11 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// A recorder writes to the stores for a run: its holds, its line, its first backup and its record.
-type recorder struct{ *execution }
-
-func (x *execution) recorder() recorder { return recorder{x} }
+// This file writes to the stores for a run: its holds, its line, its first backup and its record.
 
 // claimFailure reports whether the caller is to report err, because neither the plan nor an earlier step has reported
 // that these stores fail.
-func (x recorder) claimFailure(err error) bool {
+func (x *execution) claimFailure(err error) bool {
 	if x.plan.HasNoted(err) || repository.Repeats(err, x.reported...) {
 		return false
 	}
@@ -31,7 +28,7 @@ func (x recorder) claimFailure(err error) bool {
 }
 
 // omitBecause returns an omission with its cause, unless that was reported.
-func (x recorder) omitBecause(kind, what string, err error) omission {
+func (x *execution) omitBecause(kind, what string, err error) omission {
 	if x.claimFailure(err) {
 		return omit(kind, "%s: %v", what, err)
 	}
@@ -39,7 +36,7 @@ func (x recorder) omitBecause(kind, what string, err error) omission {
 }
 
 // omitRecord notes that a line, a record or the end of a hold was not written. A store gets one omission for all.
-func (x recorder) omitRecord(what string, err error) {
+func (x *execution) omitRecord(what string, err error) {
 	failed := repository.StoreErrors(err)
 	if len(failed) == 0 {
 		x.partly = append(x.partly, omit("store", "%s: %v", what, err))
@@ -57,7 +54,7 @@ func (x recorder) omitRecord(what string, err error) {
 }
 
 // firstBackup opens the new line and takes its first backup. Meanwhile, it reports that the cluster can be used.
-func (x recorder) firstBackup(ctx context.Context) (string, error) {
+func (x *execution) firstBackup(ctx context.Context) (string, error) {
 	switch {
 	case !x.areAgentsBack():
 	case x.narrator() != nil:
@@ -92,7 +89,7 @@ func (x recorder) firstBackup(ctx context.Context) (string, error) {
 
 // announceProof opens the line of a cluster with capture. Then serve takes the backup that new changes follow, even if
 // this run never reaches its own.
-func (x recorder) announceProof(ctx context.Context) {
+func (x *execution) announceProof(ctx context.Context) {
 	if x.Backup == nil || !x.Repository.Changes().IsCaptured() {
 		return
 	}
@@ -101,7 +98,7 @@ func (x recorder) announceProof(ctx context.Context) {
 	_ = x.openLine(ctx) // firstBackup tries again, and reports a failure
 }
 
-func (x recorder) openLine(ctx context.Context) error {
+func (x *execution) openLine(ctx context.Context) error {
 	h := history.Load(ctx, x.Repository)
 	lines, err := h.Lines, h.LinesErr
 	if err != nil && len(lines) == 0 { // otherwise, one store has answered
@@ -125,7 +122,7 @@ func (x recorder) openLine(ctx context.Context) error {
 
 // settleSource records that the writes of the source are back, if an earlier restore may have missed them. Without
 // this record, a comparison finds them.
-func (x recorder) settleSource(ctx context.Context, lines []catalog.Line) {
+func (x *execution) settleSource(ctx context.Context, lines []catalog.Line) {
 	source := x.plan.Source
 	i := slices.IndexFunc(lines, func(l catalog.Line) bool { return l.Line == source.Line })
 	mayBeMissed := i >= 0 && slices.ContainsFunc(lines[i+1:], func(l catalog.Line) bool { return l.Sight != nil })
@@ -143,7 +140,7 @@ func (x recorder) settleSource(ctx context.Context, lines []catalog.Line) {
 }
 
 // lineReason returns why the new line is opened, for a person.
-func (x recorder) lineReason() string {
+func (x *execution) lineReason() string {
 	reason := fmt.Sprintf("%s of %s", x.plan.Kind, x.plan.Source.ID)
 	if x.plan.Elsewhere != "" {
 		reason += " of cluster " + x.plan.Elsewhere
@@ -152,15 +149,15 @@ func (x recorder) lineReason() string {
 }
 
 // writeRecord writes the record of a run that has ended.
-func (x recorder) writeRecord(ctx context.Context) {
-	report := x.reporter().report(nil)
+func (x *execution) writeRecord(ctx context.Context) {
+	report := x.report(nil)
 	if err := x.Repository.Record(ctx, x.runRecord(report, "")); err != nil {
 		x.omitRecord("the record of this run could not be written", err)
 	}
 }
 
 // end writes the record, releases the holds, and unlocks every member.
-func (x recorder) end(ctx context.Context) error {
+func (x *execution) end(ctx context.Context) error {
 	x.writeRecord(ctx)
 	if err := x.releaseHolds(ctx, x.plan.Run); err != nil {
 		x.omitRecord("a hold could not be released", err)
@@ -188,14 +185,14 @@ func (x recorder) end(ctx context.Context) error {
 }
 
 // runRecord returns the record of this run for the stores.
-func (x recorder) runRecord(report Report, failure string) catalog.Run {
+func (x *execution) runRecord(report Report, failure string) catalog.Run {
 	outcome := "ok"
 	switch {
 	case failure != "":
 		outcome = "stopped"
 	case !x.areAgentsBack():
 		outcome = "agents"
-	case x.reporter().reverted():
+	case x.reverted():
 		outcome = "reverted"
 	}
 	detail, err := json.Marshal(report)
@@ -225,7 +222,7 @@ func (x recorder) runRecord(report Report, failure string) catalog.Run {
 
 // createHolds keeps the stores from expiring backups of either cluster. If a store is unreachable, the restore
 // continues.
-func (x recorder) createHolds(ctx context.Context) {
+func (x *execution) createHolds(ctx context.Context) {
 	hold := catalog.Hold{Run: x.plan.Run, Cluster: x.Cluster, Started: x.plan.Started,
 		Owner:   fmt.Sprintf("%s on %s, pid %d", x.Owner.User, x.Owner.Host, x.Owner.PID),
 		Command: x.resumeCommand(*x.plan)}
@@ -248,7 +245,7 @@ func (x recorder) createHolds(ctx context.Context) {
 
 // releaseEarlierHolds removes the holds of earlier runs, once this one has rebuilt their cluster or their member. Such
 // a run has lost its journals, or ended while a store was unreachable.
-func (x recorder) releaseEarlierHolds(ctx context.Context) {
+func (x *execution) releaseEarlierHolds(ctx context.Context) {
 	if !x.plan.proven() || x.Sandbox {
 		return
 	}
@@ -264,7 +261,7 @@ func (x recorder) releaseEarlierHolds(ctx context.Context) {
 }
 
 // releaseHolds removes what createHolds created.
-func (x recorder) releaseHolds(ctx context.Context, run string) error {
+func (x *execution) releaseHolds(ctx context.Context, run string) error {
 	var failed error
 	for _, repo := range x.archive.repositories() {
 		failed = errors.Join(failed, repo.ReleaseHold(ctx, run))

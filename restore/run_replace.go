@@ -21,11 +21,10 @@ const (
 	membershipPoll = 250 * time.Millisecond
 )
 
-// A replacer takes the steps that replace one member.
-type replacer struct{ *execution }
+// This file takes the steps that replace one member.
 
 // changeMembership calls f, which changes the membership, until it succeeds: a leader can refuse changes for a while.
-func (x replacer) changeMembership(ctx context.Context, f func(ctx context.Context, c *etcd.Client,
+func (x *execution) changeMembership(ctx context.Context, f func(ctx context.Context, c *etcd.Client,
 	members []etcd.Member) error) error {
 	c, err := x.connectWithout(x.plan.Replace)
 	if err != nil {
@@ -59,7 +58,7 @@ func (x replacer) changeMembership(ctx context.Context, f func(ctx context.Conte
 }
 
 // removeMember removes the old member from the cluster, unless an earlier attempt has.
-func (x replacer) removeMember(ctx context.Context) (string, error) {
+func (x *execution) removeMember(ctx context.Context) (string, error) {
 	rep := x.plan.Replace
 	if rep.OldID == "" {
 		return "the cluster knows no such member", nil
@@ -94,7 +93,7 @@ func (x replacer) removeMember(ctx context.Context) (string, error) {
 
 // isRemoved reports whether the other members answer that the old member is not in the cluster. It does not ask the
 // member itself, whose etcd may accept connections and not respond until it has joined.
-func (x replacer) isRemoved(ctx context.Context) bool {
+func (x *execution) isRemoved(ctx context.Context) bool {
 	c, err := x.connectWithout(x.plan.Replace)
 	if err != nil {
 		return false
@@ -106,7 +105,7 @@ func (x replacer) isRemoved(ctx context.Context) bool {
 }
 
 // addLearner adds the new member. If an earlier attempt has added it, addLearner finds it by its peer URL.
-func (x replacer) addLearner(ctx context.Context) (string, error) {
+func (x *execution) addLearner(ctx context.Context) (string, error) {
 	rep, target := x.plan.Replace, x.targets()[0]
 	err := x.changeMembership(ctx, func(ctx context.Context, c *etcd.Client, members []etcd.Member) error {
 		for _, m := range members {
@@ -134,7 +133,7 @@ func (x replacer) addLearner(ctx context.Context) (string, error) {
 
 // dropRemovedIdentity puts the old dirs back if the member has the identity of an earlier attempt, which others have
 // removed from the cluster since.
-func (x replacer) dropRemovedIdentity(ctx context.Context) error {
+func (x *execution) dropRemovedIdentity(ctx context.Context) error {
 	if err := x.refresh(ctx); err != nil || noneExchanged(x.states) {
 		return err
 	}
@@ -149,7 +148,7 @@ func (x replacer) dropRemovedIdentity(ctx context.Context) error {
 }
 
 // removeLearner removes the learner of an abandoned replacement. If that fails, the run still ends, and reports it.
-func (x replacer) removeLearner(ctx context.Context) (string, error) {
+func (x *execution) removeLearner(ctx context.Context) (string, error) {
 	var found *etcd.Member
 	err := x.changeMembership(ctx, func(ctx context.Context, c *etcd.Client, members []etcd.Member) error {
 		if found = x.plan.findNewMember(members); found == nil || !found.IsLearner {
@@ -183,7 +182,7 @@ func (p *Plan) findNewMember(members []etcd.Member) *etcd.Member {
 }
 
 // stageIdentity stages the new member beside the old data dir.
-func (x replacer) stageIdentity(ctx context.Context) error {
+func (x *execution) stageIdentity(ctx context.Context) error {
 	rep, target := x.plan.Replace, x.targets()[0]
 	if x.states == nil {
 		if err := x.refresh(ctx); err != nil {
@@ -199,7 +198,7 @@ func (x replacer) stageIdentity(ctx context.Context) error {
 }
 
 // awaitAddition waits until etcd would add a member. The stop of the old one may have caused an election.
-func (x replacer) awaitAddition(ctx context.Context) error {
+func (x *execution) awaitAddition(ctx context.Context) error {
 	for begun := time.Now(); ; {
 		err := x.checkAddition(ctx)
 		if err == nil || time.Since(begun) > membershipWait {
@@ -212,7 +211,7 @@ func (x replacer) awaitAddition(ctx context.Context) error {
 }
 
 // checkAddition returns an error if the new member is missing in the cluster and etcd would not add it now.
-func (x replacer) checkAddition(ctx context.Context) error {
+func (x *execution) checkAddition(ctx context.Context) error {
 	o, err := x.fleet.probeMembers(ctx, x.plan.Run, false)
 	if err != nil {
 		return err
@@ -240,7 +239,7 @@ func (x replacer) checkAddition(ctx context.Context) error {
 }
 
 // promote waits until the learner has caught up, as long as it makes progress, and gives it its vote.
-func (x replacer) promote(ctx context.Context) (string, error) {
+func (x *execution) promote(ctx context.Context) (string, error) {
 	rep, target := x.plan.Replace, x.targets()[0]
 	c, err := x.connectWithout(x.plan.Replace)
 	if err != nil {
@@ -276,7 +275,7 @@ func (x replacer) promote(ctx context.Context) (string, error) {
 }
 
 // giveVote promotes the learner. It returns why to try again, and an error if that does not help.
-func (x replacer) giveVote(ctx context.Context, c *etcd.Client) (waiting, err error) {
+func (x *execution) giveVote(ctx context.Context, c *etcd.Client) (waiting, err error) {
 	rep := x.plan.Replace
 	_, members, err := c.CurrentMembers(ctx)
 	if err != nil {
@@ -293,9 +292,9 @@ func (x replacer) giveVote(ctx context.Context, c *etcd.Client) (waiting, err er
 }
 
 const (
-	// learnerPatience is how long a learner may take to answer before its host is inspected. An etcd that has not
+	// learnerTimeout is how long a learner may take to answer before its host is inspected. An etcd that has not
 	// joined yet accepts connections and does not respond.
-	learnerPatience = 2 * time.Second
+	learnerTimeout = 2 * time.Second
 	// diskInterval is how often the host of a silent member is inspected.
 	diskInterval = 5 * time.Second
 )
@@ -318,8 +317,8 @@ type learnerProgress struct {
 
 // watchLearner asks the learner for its progress. It returns why the learner did not answer, and an error if its etcd
 // has ended.
-func (x replacer) watchLearner(ctx context.Context, w *learnerWatch) (silent, err error) {
-	asking, cancel := context.WithTimeoutCause(ctx, learnerPatience, fmt.Errorf("no answer within %s", learnerPatience))
+func (x *execution) watchLearner(ctx context.Context, w *learnerWatch) (silent, err error) {
+	asking, cancel := context.WithTimeoutCause(ctx, learnerTimeout, fmt.Errorf("no answer within %s", learnerTimeout))
 	defer cancel()
 	statuses, _ := w.client.Status(asking) // the error is that of asking
 	if err := context.Cause(ctx); err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // proveReplaced proves that the new member serves together with the others and has the same content.
-func (x replacer) proveReplaced(ctx context.Context) (string, error) {
+func (x *execution) proveReplaced(ctx context.Context) (string, error) {
 	x.proof = nil
 	deadline := time.NewTimer(x.HealthDeadline)
 	defer deadline.Stop()
@@ -37,7 +37,7 @@ func (x replacer) proveReplaced(ctx context.Context) (string, error) {
 }
 
 // checkReplaced tries the proof once. It returns why to try again.
-func (x replacer) checkReplaced(ctx context.Context) (waiting error) {
+func (x *execution) checkReplaced(ctx context.Context) (waiting error) {
 	rep, target := x.plan.Replace, x.targets()[0]
 	own, peers, err := x.findReplaced(ctx)
 	if err != nil {
@@ -98,7 +98,7 @@ func (x replacer) checkReplaced(ctx context.Context) (waiting error) {
 }
 
 // endCorruptAlarm ends a CORRUPT alarm that a member knows. It returns why the alarm stays, and why to try again.
-func (x replacer) endCorruptAlarm(ctx context.Context, c *etcd.Client, s etcd.MemberStatus) (stays, err error) {
+func (x *execution) endCorruptAlarm(ctx context.Context, c *etcd.Client, s etcd.MemberStatus) (stays, err error) {
 	if !s.KnowsCorruption() {
 		return nil, nil
 	}
@@ -114,7 +114,7 @@ func (x replacer) endCorruptAlarm(ctx context.Context, c *etcd.Client, s etcd.Me
 
 // findReplaced returns the status of the new member, and those of the other voters that serve, followers first. The
 // error is why to try again.
-func (x replacer) findReplaced(ctx context.Context) (own etcd.MemberStatus, peers []etcd.MemberStatus,
+func (x *execution) findReplaced(ctx context.Context) (own etcd.MemberStatus, peers []etcd.MemberStatus,
 	err error) {
 	rep, target := x.plan.Replace, x.targets()[0]
 	c, err := x.Connect(clientURLs(x.Members))

@@ -18,13 +18,10 @@ import (
 	"github.com/requorum/requorum/restore/hostapi"
 )
 
-// A reporter describes what a run has done, and what can follow.
-type reporter struct{ *execution }
-
-func (x *execution) reporter() reporter { return reporter{x} }
+// This file describes what a run has done, and what can follow.
 
 // outcome returns the report and the error of a run that has done all its steps.
-func (x reporter) outcome() (Report, error) {
+func (x *execution) outcome() (Report, error) {
 	report := x.report(nil)
 	switch {
 	case slices.ContainsFunc(x.verdicts, func(v agents.Verdict) bool { return v.Verdict == agents.DataLossSuspected }):
@@ -43,7 +40,7 @@ func (x reporter) outcome() (Report, error) {
 }
 
 // partlyError returns the error of a run that has left something out.
-func (x reporter) partlyError(report Report) error {
+func (x *execution) partlyError(report Report) error {
 	note := progress.FailureNote{Text: strings.Join(report.Partly, "; ")}
 	for _, o := range x.partly {
 		note.Err = errors.Join(note.Err, o.err)
@@ -64,7 +61,7 @@ func omit(kind, format string, args ...any) omission {
 }
 
 // describeLeftOut returns which members a complete run has not rebuilt, and how to add them.
-func (x reporter) describeLeftOut() (partly []omission) {
+func (x *execution) describeLeftOut() (partly []omission) {
 	out := slices.DeleteFunc(slices.Clone(x.plan.Without), func(name string) bool {
 		return slices.Contains(x.plan.Lost, name)
 	})
@@ -99,7 +96,7 @@ func (x reporter) describeLeftOut() (partly []omission) {
 }
 
 // describeUnheld returns the agents that a complete run has opened without a hold.
-func (x reporter) describeUnheld() (partly []omission) {
+func (x *execution) describeUnheld() (partly []omission) {
 	for _, v := range x.verdicts {
 		if why := x.plan.Gate[v.Name].Unheld; why != "" {
 			partly = append(partly, omit("other", "%s", message.SafeLine(v.Name+": "+why)))
@@ -109,7 +106,7 @@ func (x reporter) describeUnheld() (partly []omission) {
 }
 
 // addCommands returns the commands that add members to a cluster that serves.
-func (x reporter) addCommands(names []string) string {
+func (x *execution) addCommands(names []string) string {
 	var commands []string
 	for _, name := range names {
 		commands = append(commands, x.replaceCommand(name))
@@ -119,7 +116,7 @@ func (x reporter) addCommands(names []string) string {
 
 // reportStop ends this process's work on an unfinished run: it saves the plan, unlocks the members, and returns their
 // state and the next commands.
-func (x reporter) reportStop(ctx context.Context, at StepKind, err error) (Report, error) {
+func (x *execution) reportStop(ctx context.Context, at StepKind, err error) (Report, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
 	if serr := x.savePlan(ctx); serr != nil {
@@ -127,7 +124,7 @@ func (x reporter) reportStop(ctx context.Context, at StepKind, err error) (Repor
 	}
 	s := x.describeStop(ctx, at, err)
 	report := x.report(err)
-	if rerr := x.Repository.Record(ctx, x.recorder().runRecord(report, err.Error())); rerr != nil {
+	if rerr := x.Repository.Record(ctx, x.runRecord(report, err.Error())); rerr != nil {
 		x.Log.Warn("write the record of this run", "error", rerr)
 	}
 	x.releaseLocks(ctx, x.targets())
@@ -135,7 +132,7 @@ func (x reporter) reportStop(ctx context.Context, at StepKind, err error) (Repor
 }
 
 // describeStop returns the state of every member, and the next commands.
-func (x reporter) describeStop(ctx context.Context, at StepKind, err error) *Stopped {
+func (x *execution) describeStop(ctx context.Context, at StepKind, err error) *Stopped {
 	s := &Stopped{Run: x.plan.Run, Step: at, Err: err}
 	states, errs, ierr := x.fleet.inspectHosts(ctx, x.plan.Run, false, true)
 	if ierr == nil {
@@ -205,7 +202,7 @@ func describeState(s hostapi.State) string {
 }
 
 // report returns what was done and proven so far.
-func (x reporter) report(failure error) Report {
+func (x *execution) report(failure error) Report {
 	now := x.Now()
 	p := x.plan
 	omitted := x.partly
@@ -308,7 +305,7 @@ func (p *Plan) lostUntil() (until time.Time, basis string) {
 
 // addTimes adds how long the run took until etcd was healthy, agents were back, and writes were possible. Waiting for
 // people and agents, and between two attempts, does not count.
-func (x reporter) addTimes(r *Report) {
+func (x *execution) addTimes(r *Report) {
 	p := x.plan
 	if x.resumed {
 		r.Waiting.Away = max(0, x.begun.Sub(p.Started).Seconds()-x.before)
@@ -338,7 +335,7 @@ func (x reporter) addTimes(r *Report) {
 }
 
 // reverted reports whether the run has put the old dirs back, or has given a replacement up.
-func (x reporter) reverted() bool {
+func (x *execution) reverted() bool {
 	s := x.plan.step(StepRevert)
 	if s == nil && x.plan.abandons() {
 		s = x.plan.step(StepRemove)
@@ -352,20 +349,20 @@ func (c Candidate) isAheadOf(s Source) bool {
 }
 
 // writable returns how long after etcd was healthy the last of the agents' primaries accepted writes.
-func (x reporter) writable() (after time.Duration, known bool) {
+func (x *execution) writable() (after time.Duration, known bool) {
 	return x.findLatest(func(v agents.Verdict) *float64 { return v.WritableSeconds })
 }
 
 // apiAnswers returns how long after etcd was healthy the last control plane had a working API server.
-func (x reporter) apiAnswers() (after time.Duration, known bool) {
+func (x *execution) apiAnswers() (after time.Duration, known bool) {
 	return x.findLatest(func(v agents.Verdict) *float64 { return v.APISeconds })
 }
 
 // findLatest returns the largest of one of the verdicts' times. known is false if no agent has that time, or if another
 // agent of the same kind lacks it.
-func (x reporter) findLatest(secondsOf func(agents.Verdict) *float64) (after time.Duration, known bool) {
+func (x *execution) findLatest(secondsOf func(agents.Verdict) *float64) (after time.Duration, known bool) {
 	kinds := map[string]string{}
-	for _, a := range x.roster.agentsOf(x.plan) {
+	for _, a := range x.agentSet.agentsOf(x.plan) {
 		kinds[a.Name] = a.Kind
 	}
 	withTime := map[string]bool{}
@@ -384,7 +381,7 @@ func (x reporter) findLatest(secondsOf func(agents.Verdict) *float64) (after tim
 }
 
 // describeWatches returns the notes about watches, if the run has opened a cluster for clients.
-func (x reporter) describeWatches() []string {
+func (x *execution) describeWatches() []string {
 	if x.healthyAt.IsZero() || !x.servesClients(x.plan) {
 		return nil
 	}

@@ -15,7 +15,7 @@ func TestAttemptsCount(t *testing.T) {
 		Seconds: 2}, {Kind: StepProve, Begun: begun.Add(2 * time.Second), Seconds: 3}}}
 	x := &execution{parts: restorationOf(&Options{Now: time.Now}).parts, plan: plan, resumed: true,
 		begun: begun.Add(time.Minute), before: plan.seconds(), healthyAt: begun.Add(time.Minute + 4*time.Second)}
-	r := x.reporter().report(nil)
+	r := x.report(nil)
 	if r.Waiting.Away != 55 || r.HealthySeconds != 9 || r.Waiting.String() != "; not counted: 55.0 s between attempts" {
 		t.Errorf("healthy after %v s, waiting %+v (%s)", r.HealthySeconds, r.Waiting, r.Waiting)
 	}
@@ -25,11 +25,11 @@ func TestAttemptsCount(t *testing.T) {
 func TestReportNamesWhatIsLeftOut(t *testing.T) {
 	x := &execution{parts: restorationOf(&Options{Now: time.Now, Cluster: "dcs"}).parts, plan: &Plan{Kind: PlanRestore,
 		Without: []string{"etcd3"}}, partly: []omission{omit("no_first_backup", "no first backup")}}
-	if r := x.reporter().report(nil); len(r.Partly) != 2 || !strings.Contains(r.Partly[1], "etcd3 left out") ||
+	if r := x.report(nil); len(r.Partly) != 2 || !strings.Contains(r.Partly[1], "etcd3 left out") ||
 		len(r.Notes) != 2 {
 		t.Errorf("partly done: %q, notes %q", r.Partly, r.Notes)
 	}
-	if r := x.reporter().report(errors.New("stopped")); len(r.Partly) != 1 {
+	if r := x.report(errors.New("stopped")); len(r.Partly) != 1 {
 		t.Errorf("of a run that is not finished: %q", r.Partly)
 	}
 }

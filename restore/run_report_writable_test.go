@@ -35,7 +35,7 @@ func TestWritableSeconds(t *testing.T) {
 		if c.resumed {
 			x.resumed, x.begun = true, begun.Add(15*time.Second)
 		}
-		got := x.reporter().report(nil).WritableSeconds
+		got := x.report(nil).WritableSeconds
 		if c.want == 0 && got != nil || c.want != 0 && (got == nil || *got != c.want) {
 			t.Errorf("%s: %v, want %v (0: unknown)", c.name, got, c.want)
 		}

@@ -23,13 +23,8 @@ import (
 // not opened here: its members may only join a quorum that still serves. Otherwise starts stay forbidden, because a
 // reboot or a kubelet would open it.
 
-// A restarter starts members on their old data dirs again.
-type restarter struct{ *execution }
-
-func (x *execution) restarter() restarter { return restarter{x} }
-
 // allowAgain allows the starts of old members. It reports what their stop may have done that no revert undoes.
-func (x restarter) allowAgain(ctx context.Context) error {
+func (x *execution) allowAgain(ctx context.Context) error {
 	if err := x.refresh(ctx); err != nil {
 		return err
 	}
@@ -55,10 +50,10 @@ func (x restarter) allowAgain(ctx context.Context) error {
 }
 
 // needsHold reports whether etcd must not be opened on the old data.
-func (x restarter) needsHold() bool { return x.roster.hasAgentsToHold(x.plan) && !x.WithoutHold }
+func (x *execution) needsHold() bool { return x.agentSet.hasAgentsToHold(x.plan) && !x.WithoutHold }
 
 // decideStart sets staysDown. If the cluster needs a hold, it returns the URLs at which the old members serve.
-func (x restarter) decideStart(ctx context.Context) (serving []string, err error) {
+func (x *execution) decideStart(ctx context.Context) (serving []string, err error) {
 	if !x.needsHold() {
 		return nil, nil
 	}
@@ -67,7 +62,7 @@ func (x restarter) decideStart(ctx context.Context) (serving []string, err error
 		if err != nil {
 			return nil, err
 		}
-		if len(o.healthy) > 0 || !x.fleet.configuredVoters(o).MayElect() || time.Since(begun) > o.patience() {
+		if len(o.healthy) > 0 || !x.fleet.configuredVoters(o).MayElect() || time.Since(begun) > o.maxElectionWait() {
 			x.staysDown = len(o.healthy) == 0
 			return o.healthy, nil
 		}
@@ -85,7 +80,7 @@ func (x *execution) ranBefore(m hostapi.Placed) bool {
 
 // startAgain starts the members that ran when the undone run began, unless rejoin has done that. It returns a
 // sentence if etcd stays down.
-func (x restarter) startAgain(ctx context.Context) (string, error) {
+func (x *execution) startAgain(ctx context.Context) (string, error) {
 	ran := slices.DeleteFunc(x.targets(), func(m hostapi.Placed) bool { return !x.ranBefore(m) })
 	down := "etcd is down"
 	if len(x.Members)-len(slices.DeleteFunc(x.targets(), x.runs)) >= history.Majority(len(x.Members)) {
@@ -108,14 +103,14 @@ func (x restarter) startAgain(ctx context.Context) (string, error) {
 }
 
 // bestLogFirst returns old members in the order of their start. Of two that differ, etcd's check ends the later one.
-func (x restarter) bestLogFirst(members []hostapi.Placed) []hostapi.Placed {
+func (x *execution) bestLogFirst(members []hostapi.Placed) []hostapi.Placed {
 	return slices.SortedStableFunc(slices.Values(members), func(a, b hostapi.Placed) int {
 		return history.RaftLog(x.plan.Disks[b.Name]).Compare(history.RaftLog(x.plan.Disks[a.Name]))
 	})
 }
 
 // noteUnstarted adds a note on the members that startAgain leaves alone.
-func (x restarter) noteUnstarted() {
+func (x *execution) noteUnstarted() {
 	var stopped, empty []hostapi.Placed
 	for _, m := range slices.DeleteFunc(x.targets(), x.ranBefore) {
 		if x.states[m.Name].Exists {
@@ -135,17 +130,17 @@ func (x restarter) noteUnstarted() {
 }
 
 // adviseHeldStart returns how to start a cluster with agents on its old data dirs.
-func (r *call) adviseHeldStart() string {
+func (c *call) adviseHeldStart() string {
 	return "do not start it by hand, or with --without-hold, because any node could be promoted. This starts it safely: " +
-		r.commandLine("restore")
+		c.commandLine("restore")
 }
 
 // revertNotes returns what a person must know before a run is undone. They replace the notes of its plan.
-func (ro *roster) revertNotes(undone Plan) []string {
+func (as *agentSet) revertNotes(undone Plan) []string {
 	switch {
-	case !ro.hasAgentsToHold(&undone):
+	case !as.hasAgentsToHold(&undone):
 		return nil
-	case ro.WithoutHold:
+	case as.WithoutHold:
 		return []string{"--without-hold lets etcd start, and any node can then be promoted: committed rows can be LOST, " +
 			"above all if the last primary is down, or if etcd starts without its data. Only a restore prevents that"}
 	}
@@ -164,7 +159,7 @@ var errOthersLeft = errors.New("too few of the other members answer. Do not star
 
 // rejoin allows starts, and starts the members that ran before, beside those that serve at the given URLs. After any
 // error it stops what it has started, because no one would watch it. The next call decides anew.
-func (x restarter) rejoin(ctx context.Context, serving []string) error {
+func (x *execution) rejoin(ctx context.Context, serving []string) error {
 	var joining, pods []hostapi.Placed
 	for _, m := range x.targets() {
 		switch {
@@ -208,7 +203,7 @@ func (x restarter) rejoin(ctx context.Context, serving []string) error {
 
 // keepDown forbids starts, and ends those that have not led to an etcd yet. It stops no etcd, which may serve unseen.
 // So it leaves running pods alone.
-func (x restarter) keepDown(ctx context.Context) error {
+func (x *execution) keepDown(ctx context.Context) error {
 	isRunningPod := func(m hostapi.Placed) bool { return m.ServiceProperties().IsRunByKubernetes && x.runs(m) }
 	members := slices.DeleteFunc(x.targets(), isRunningPod)
 	err := x.applyTo(ctx, members, hostapi.ActInhibit)
@@ -221,7 +216,7 @@ func (x restarter) keepDown(ctx context.Context) error {
 
 // watchJoin waits until the joining members have been started and serve. It returns errOthersLeft if those that have
 // served before, or have joined them, are no longer a quorum by themselves.
-func (x restarter) watchJoin(ctx context.Context, serving []string, joining []hostapi.Placed, started func() bool,
+func (x *execution) watchJoin(ctx context.Context, serving []string, joining []hostapi.Placed, started func() bool,
 ) error {
 	c, err := x.Connect(clientURLs(x.targets()))
 	if err != nil {

@@ -42,7 +42,7 @@ func TestOldStaticPodsReturnInTurn(t *testing.T) {
 	}
 	plan := &Plan{Disks: map[string]hostapi.RaftLog{"a": {Index: 1}, "b": {Index: 3}, "c": {Index: 2}}}
 	x := &execution{parts: r.begin(intent{}).parts, plan: plan}
-	if err := x.restarter().allowAgain(t.Context()); err != nil || !slices.Equal(hosts.started, []string{"b", "c", "a"}) {
+	if err := x.allowAgain(t.Context()); err != nil || !slices.Equal(hosts.started, []string{"b", "c", "a"}) {
 		t.Errorf("want the best log first, got %v: %v", hosts.started, err)
 	}
 }

@@ -15,7 +15,7 @@ type runKind struct {
 	steps []*stepDefinition
 	// next returns the commands that resume or undo a run which has stopped. begun reports whether a host may know of
 	// the run.
-	next func(x reporter, begun bool) []message.Choice
+	next func(x *execution, begun bool) []message.Choice
 }
 
 // The kinds of runs. Saved plans have the names of their steps: these names stay.
@@ -24,43 +24,43 @@ var (
 	restoreRun = runKind{
 		steps: []*stepDefinition{&prepareStep, &stageStep, &stopStep, &gateStep, &exchangeStep, &allowStep, &startStep,
 			&proveStep, &resumeStep, &agentsStep, &backupStep, &endStep},
-		next: reporter.nextOfRestore,
+		next: (*execution).nextOfRestore,
 	}
 	// rollbackRun is a restore from the old data dirs, once clients may have used the new cluster.
 	rollbackRun = runKind{
 		steps: restoreRun.steps,
-		next:  reporter.nextOfRollback,
+		next:  (*execution).nextOfRollback,
 	}
 	// revertRun puts the old data dirs back, before the new cluster was started. Its plan is that of the run that it
 	// undoes, with other steps.
 	revertRun = runKind{
 		steps: []*stepDefinition{&stopExchangedStep, &revertStep, &discardStep, &allowRevertedStep, &startAgainStep,
 			&resumeStep, &endRevertedStep},
-		next: reporter.nextOfRevert,
+		next: (*execution).nextOfRevert,
 	}
 	// retireRun is revertRun for members that a rollback could not reach. They belong to no present cluster, and stay
 	// stopped.
 	retireRun = runKind{
 		steps: []*stepDefinition{&stopRetiredStep, &revertStep, &discardStep, &endStep},
-		next:  reporter.nextOfRetirement,
+		next:  (*execution).nextOfRetirement,
 	}
 	// replaceRun replaces one member of a cluster that serves.
 	replaceRun = runKind{
 		steps: []*stepDefinition{&stopStep, &removeStep, &addStep, &joinStep, &exchangeStep, &allowStep, &startStep,
 			&promoteStep, &proveReplacedStep, &resumeStep, &endStep},
-		next: reporter.nextOfReplacement,
+		next: (*execution).nextOfReplacement,
 	}
 	// abandonRun ends a replacement that has removed the old member. Its plan is that of the replacement, with other
 	// steps. The member stays stopped, because the cluster has no place for its old data.
 	abandonRun = runKind{
 		steps: []*stepDefinition{&abandonStep, &stopExchangedStep, &revertStep, &discardStep, &allowAbandonedStep,
 			&resumeStep, &endStep},
-		next: reporter.nextOfAbandonment,
+		next: (*execution).nextOfAbandonment,
 	}
 	// abandonInPlaceRun is abandonRun for a member whose dirs stay as they are: it has its vote, or its journal is lost.
 	abandonInPlaceRun = runKind{
 		steps: []*stepDefinition{&abandonStep, &allowAbandonedStep, &resumeStep, &endStep},
-		next:  reporter.nextOfAbandonment,
+		next:  (*execution).nextOfAbandonment,
 	}
 )
 
@@ -123,7 +123,7 @@ var (
 	stopStep = stepDefinition{
 		kind: StepStop,
 		does: "forbid starts, stop every member, wait until processes are gone and ports are closed",
-		run:  as(withoutDetail(recheck.stopUnlessOutdated)),
+		run:  withoutDetail((*execution).stopUnlessOutdated),
 		done: (*execution).isExchanged,
 	}
 	gateStep = stepDefinition{
@@ -158,7 +158,7 @@ var (
 		does: "prove identity, health, content, and a write",
 		expects: "every member healthy, of the new cluster, with the predicted hash and without alarms, and a " +
 			"write that all of them read",
-		run: as(prover.prove),
+		run: (*execution).prove,
 	}
 	resumeStep = stepDefinition{
 		kind:    StepResume,
@@ -176,12 +176,12 @@ var (
 		kind:    StepBackup,
 		does:    "take a first backup of the restored cluster",
 		planned: func(r *call) bool { return r.Backup != nil },
-		run:     as(recorder.firstBackup),
+		run:     (*execution).firstBackup,
 	}
 	endStep = stepDefinition{
 		kind: StepEnd,
 		does: "write the record, release holds and locks",
-		run:  as(withoutDetail(recorder.end)),
+		run:  withoutDetail((*execution).end),
 	}
 )
 
@@ -190,33 +190,33 @@ var (
 	removeStep = stepDefinition{
 		kind: StepRemove,
 		does: "remove the lost member from the cluster, which keeps serving",
-		run:  as(replacer.removeMember),
+		run:  (*execution).removeMember,
 	}
 	addStep = stepDefinition{
 		kind: StepAdd,
 		does: "add a learner in its place: a member without a vote",
-		run:  as(replacer.addLearner),
+		run:  (*execution).addLearner,
 	}
 	joinStep = stepDefinition{
 		kind:    StepJoin,
 		does:    "stage its identity; the leader sends it the rest",
-		run:     as(withoutDetail(replacer.stageIdentity)),
+		run:     withoutDetail((*execution).stageIdentity),
 		changes: true,
 	}
 	promoteStep = stepDefinition{
 		kind: StepPromote,
 		does: "wait until it has caught up, and give it its vote",
-		run:  as(replacer.promote),
+		run:  (*execution).promote,
 	}
 	proveReplacedStep = stepDefinition{
 		kind: StepProve,
 		does: proveStep.does,
-		run:  as(replacer.proveReplaced),
+		run:  (*execution).proveReplaced,
 	}
 	abandonStep = stepDefinition{
 		kind: StepRemove,
 		does: "remove the new member from the cluster, if it is a learner",
-		run:  as(replacer.removeLearner),
+		run:  (*execution).removeLearner,
 	}
 	allowAbandonedStep = stepDefinition{
 		kind: StepAllow,
@@ -256,13 +256,13 @@ var (
 		// Always done: the service of an earlier version may forbid starts without a marker.
 		kind:    StepAllow,
 		does:    allowStep.does,
-		run:     as(withoutDetail(restarter.allowAgain)),
+		run:     withoutDetail((*execution).allowAgain),
 		changes: true,
 	}
 	startAgainStep = stepDefinition{
 		kind:    StepStart,
 		does:    "start the members that ran before",
-		run:     as(restarter.startAgain),
+		run:     (*execution).startAgain,
 		done:    (*execution).isRunning,
 		changes: true,
 	}
@@ -302,15 +302,8 @@ func DescribeStage(stage string) (does, expects string) {
 }
 
 // withoutDetail adapts a step that has no result for a person.
-func withoutDetail[T any](run func(T, context.Context) error) func(T, context.Context) (string, error) {
-	return func(x T, ctx context.Context) (string, error) { return "", run(x, ctx) }
-}
-
-// as adapts a step that one side of an execution takes, such as its prover.
-func as[Side ~struct{ *execution }](
-	run func(Side, context.Context) (string, error),
-) func(*execution, context.Context) (string, error) {
-	return func(x *execution, ctx context.Context) (string, error) { return run(Side{x}, ctx) }
+func withoutDetail(run func(*execution, context.Context) error) func(*execution, context.Context) (string, error) {
+	return func(x *execution, ctx context.Context) (string, error) { return "", run(x, ctx) }
 }
 
 // onEveryMember makes a step's action of an action of the hosts.
@@ -319,10 +312,10 @@ func onEveryMember(a hostapi.Action) func(*execution, context.Context) (string, 
 }
 
 // planSteps returns the steps of a new plan.
-func (r *call) planSteps(kind *runKind) (steps []Step) {
-	members := strconv.Itoa(len(r.targets()))
+func (c *call) planSteps(kind *runKind) (steps []Step) {
+	members := strconv.Itoa(len(c.targets()))
 	for _, d := range kind.steps {
-		if d.planned == nil || d.planned(r) {
+		if d.planned == nil || d.planned(c) {
 			steps = append(steps, Step{Kind: d.kind, Does: strings.ReplaceAll(d.does, "{members}", members)})
 		}
 	}
@@ -330,8 +323,8 @@ func (r *call) planSteps(kind *runKind) (steps []Step) {
 }
 
 // stopsControlPlane reports whether a member's service stops more than etcd.
-func (r *call) stopsControlPlane() bool {
-	return slices.ContainsFunc(r.targets(), func(m hostapi.Placed) bool { return m.ServiceProperties().HasControlPlane })
+func (c *call) stopsControlPlane() bool {
+	return slices.ContainsFunc(c.targets(), func(m hostapi.Placed) bool { return m.ServiceProperties().HasControlPlane })
 }
 
 // all reports whether a condition is true for every member, as last inspected.

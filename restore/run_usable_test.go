@@ -45,12 +45,12 @@ func TestAPISeconds(t *testing.T) {
 	options := &Options{Now: time.Now, Agents: []agents.Configured{{Name: "locks", Kind: "leased"}}}
 	x := &execution{parts: restorationOf(options).parts, plan: plan, begun: begun,
 		healthyAt: begun.Add(20 * time.Second), verdicts: []agents.Verdict{{Name: "locks"}, {APISeconds: new(3.0)}}}
-	if got := x.reporter().report(nil).APISeconds; got == nil || *got != 23 {
+	if got := x.report(nil).APISeconds; got == nil || *got != 23 {
 		t.Errorf("got %v, want 23", got)
 	}
 
 	x.resumed, x.begun = true, begun.Add(15*time.Second)
-	if got := x.reporter().report(nil).APISeconds; got != nil {
+	if got := x.report(nil).APISeconds; got != nil {
 		t.Errorf("a continued run reports %v", *got)
 	}
 }

@@ -4,4 +4,7 @@
 // [Begin] decides, and at once writes the data dir of a single member without Patroni. Otherwise it writes the file of
 // a [Decision], from which [DecisionFile.Install] writes the data dir on each host. After the start, [Finish] proves
 // the cluster.
+//
+// [Export] writes a snapshot for distributions that restore etcd with commands of their own. It has the changes that a
+// restore makes: outdated leased keys are removed, and the revision is raised.
 package datadir

@@ -20,9 +20,6 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// The code in export*.go writes a snapshot for distributions that restore etcd with commands of their own. It has the
-// changes that a restore makes: outdated leased keys are removed, and the revision is raised.
-
 // ExportOptions configure [Export]. All are needed.
 type ExportOptions struct {
 	Agents       []agents.Configured

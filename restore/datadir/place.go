@@ -15,9 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/message"
 )
 
-// The code in place*.go writes the data dir of one etcd member into a place without data, on this machine.
-//
-// Everything is built under a hidden name, and gets its own name by one rename. So a killed process leaves either no
+// A data dir is built under a hidden name, and gets its own name by one rename. So a killed process leaves either no
 // member or a whole one, and the next call removes what is unfinished.
 
 // memberDir is the directory in a data dir that contains all of etcd's files.

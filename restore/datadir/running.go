@@ -47,8 +47,8 @@ func addressesOf(members []catalog.Member) (all []address) {
 	return all
 }
 
-// A sighting is what was found at an address. If no server runs, it is unknown whether the member is stopped.
-type sighting struct {
+// A probeResult is what was found at an address. If no server runs, it is unknown whether the member is stopped.
+type probeResult struct {
 	address
 	runs      bool
 	clusterID string // empty if the server has not shown it
@@ -57,22 +57,22 @@ type sighting struct {
 // refuseRunning refuses if a server runs at one of the addresses. newID is the id of the cluster that is restored, or
 // "" before it has one.
 func refuseRunning(ctx context.Context, addresses []address, newID string) error {
-	sightings := make([]sighting, len(addresses))
+	results := make([]probeResult, len(addresses))
 	var probes sync.WaitGroup
 	for i, a := range addresses {
-		probes.Go(func() { sightings[i] = probe(ctx, a) })
+		probes.Go(func() { results[i] = probe(ctx, a) })
 	}
 	probes.Wait()
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
 
-	return judgeSightings(sightings, newID)
+	return judgeProbes(results, newID)
 }
 
-// judgeSightings is the decision of refuseRunning.
-func judgeSightings(sightings []sighting, newID string) error {
-	running := slices.DeleteFunc(slices.Clone(sightings), func(s sighting) bool { return !s.runs })
+// judgeProbes is the decision of refuseRunning.
+func judgeProbes(results []probeResult, newID string) error {
+	running := slices.DeleteFunc(slices.Clone(results), func(s probeResult) bool { return !s.runs })
 	if len(running) == 0 {
 		return nil
 	}
@@ -89,12 +89,12 @@ func judgeSightings(sightings []sighting, newID string) error {
 			asCopy.OnlyIf("you want a copy, which no client uses"))
 	}
 
-	isOld := func(s sighting) bool { return s.clusterID != "" && s.clusterID != newID }
+	isOld := func(s probeResult) bool { return s.clusterID != "" && s.clusterID != newID }
 	if slices.ContainsFunc(running, isOld) {
 		return refusal.Offering(stop)
 	}
 
-	isNew := func(s sighting) bool { return s.clusterID == newID }
+	isNew := func(s probeResult) bool { return s.clusterID == newID }
 	if slices.ContainsFunc(running, isNew) {
 		refusal.What = "the cluster of this file already runs at " + describeRunning(running)
 	}
@@ -104,7 +104,7 @@ func judgeSightings(sightings []sighting, newID string) error {
 }
 
 // describeRunning names one address of each member that runs.
-func describeRunning(running []sighting) string {
+func describeRunning(running []probeResult) string {
 	var places, named []string
 	for _, s := range running {
 		switch {
@@ -119,8 +119,8 @@ func describeRunning(running []sighting) string {
 }
 
 // probe finds out whether a server runs at an address.
-func probe(ctx context.Context, a address) sighting {
-	found := sighting{address: a}
+func probe(ctx context.Context, a address) probeResult {
+	found := probeResult{address: a}
 	u, err := url.Parse(a.URL)
 	if err != nil {
 		return found

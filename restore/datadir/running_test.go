@@ -28,7 +28,7 @@ func TestProbe(t *testing.T) {
 	strict.StartTLS()
 	defer strict.Close()
 
-	for name, want := range map[string]sighting{
+	for name, want := range map[string]probeResult{
 		"a peer port":               {address{URL: peer}, true, "0000000000000abc"},
 		"it asks for a certificate": {address{URL: strict.URL}, true, ""},
 		"it hangs":                  {address{URL: "http://" + etcdtest.Listen(t).Addr().String()}, true, ""},

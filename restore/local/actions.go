@@ -24,27 +24,27 @@ const (
 
 // inhibit forbids starts: by a marker for requorum, by the service for everyone else. The marker is written first, so
 // that a crash leaves no inhibition without a marker.
-func (p *memberDirs) inhibit(ctx context.Context) error {
-	owner, err := p.readInhibition()
+func (d *memberDirs) inhibit(ctx context.Context) error {
+	owner, err := d.readInhibition()
 	if err != nil {
 		return err
 	}
-	if owner != p.run {
-		if err := disk.Replace(p.markerPath(), []byte(p.run+"\n"), nil); err != nil {
-			return fmt.Errorf("%s: inhibit: %w", p.member.Name, err)
+	if owner != d.run {
+		if err := disk.Replace(d.markerPath(), []byte(d.run+"\n"), nil); err != nil {
+			return fmt.Errorf("%s: inhibit: %w", d.member.Name, err)
 		}
 	}
-	return p.service().apply(ctx, hostapi.ActInhibit)
+	return d.service().apply(ctx, hostapi.ActInhibit)
 }
 
 // readInhibition returns the run that forbids starts, or "".
-func (p *memberDirs) readInhibition() (string, error) {
-	data, err := os.ReadFile(p.markerPath())
+func (d *memberDirs) readInhibition() (string, error) {
+	data, err := os.ReadFile(d.markerPath())
 	if isMissing(err) {
 		return "", nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", p.member.Name, err)
+		return "", fmt.Errorf("%s: %w", d.member.Name, err)
 	}
 	if run := string(trimLine(data)); run != "" {
 		return run, nil
@@ -61,61 +61,61 @@ func trimLine(b []byte) []byte {
 
 // allow undoes inhibit in the opposite order. It calls the service even without a marker, because earlier versions
 // wrote the marker last.
-func (p *memberDirs) allow(ctx context.Context) error {
-	owner, err := p.readInhibition()
+func (d *memberDirs) allow(ctx context.Context) error {
+	owner, err := d.readInhibition()
 	if err != nil {
 		return err
 	}
-	if owner != "" && owner != p.run {
-		if j, err := p.journal(owner); err == nil && j != nil && j.Ended.IsZero() {
-			return p.hostError(hostapi.HostInhibited, "finish or roll back that run",
+	if owner != "" && owner != d.run {
+		if j, err := d.journal(owner); err == nil && j != nil && j.Ended.IsZero() {
+			return d.hostError(hostapi.HostInhibited, "finish or roll back that run",
 				"allow starts: run %s forbids them", owner)
 		}
 	}
-	if err := p.service().apply(ctx, hostapi.ActAllow); err != nil {
+	if err := d.service().apply(ctx, hostapi.ActAllow); err != nil {
 		return err
 	}
-	if err := os.Remove(p.markerPath()); err != nil && !isMissing(err) {
-		return fmt.Errorf("%s: allow: %w", p.member.Name, err)
+	if err := os.Remove(d.markerPath()); err != nil && !isMissing(err) {
+		return fmt.Errorf("%s: allow: %w", d.member.Name, err)
 	}
-	return disk.Sync(p.state)
+	return disk.Sync(d.state)
 }
 
 // stop stops the member and waits until its process is gone and its ports are closed.
-func (p *memberDirs) stop(ctx context.Context) error {
-	if err := p.noteStopping(ctx); err != nil {
+func (d *memberDirs) stop(ctx context.Context) error {
+	if err := d.noteStopping(ctx); err != nil {
 		return err
 	}
-	if pod := p.member.Service.Pod; pod != nil && pod.Active { // the coordinator stops it, and asks again
+	if pod := d.member.Service.Pod; pod != nil && pod.Active { // the coordinator stops it, and asks again
 		return nil
 	}
 	// Even if nothing runs: a service manager may be about to start it again.
-	if err := p.service().apply(ctx, hostapi.ActStop); err != nil {
+	if err := d.service().apply(ctx, hostapi.ActStop); err != nil {
 		return err
 	}
 	begun := time.Now()
 	again := stopAgain
 	for {
-		u, err := p.findUse(ctx)
+		u, err := d.findUse(ctx)
 		if err != nil {
 			return err
 		}
 		took := time.Since(begun)
 		switch {
 		case u.stopped():
-			return p.noteStopped()
+			return d.noteStopped()
 		case took > stopGrace:
-			return p.hostError(hostapi.HostRunning,
+			return d.hostError(hostapi.HostRunning,
 				"end that process, and any program that starts it again; then run the same command again",
 				"still in use %s after the stop: %s", stopGrace, u)
 		case took > again: // another program started it meanwhile
 			again += stopAgain
-			if err := p.service().apply(ctx, hostapi.ActStop); err != nil {
+			if err := d.service().apply(ctx, hostapi.ActStop); err != nil {
 				return err
 			}
 		}
 		if err := timeout.Sleep(ctx, stopPoll); err != nil {
-			return fmt.Errorf("%s: stop: %w", p.member.Name, err)
+			return fmt.Errorf("%s: stop: %w", d.member.Name, err)
 		}
 	}
 }
@@ -227,36 +227,36 @@ func isVacant(path string) bool {
 	return isMissing(err) || err == nil && len(entries) == 0
 }
 
-func (p *memberDirs) changedError(detail string) error {
-	return p.hostError(hostapi.HostChanged, "look at what it is, move it away or back, and run the same command again",
+func (d *memberDirs) changedError(detail string) error {
+	return d.hostError(hostapi.HostChanged, "look at what it is, move it away or back, and run the same command again",
 		"%s", detail)
 }
 
 type mover func(u hostapi.Unit, swap func(a, b string) (bool, error)) error
 
 // swapUnits moves every unit while no etcd uses it. If a writer has opened the database meanwhile, it moves them back.
-func (p *memberDirs) swapUnits(ctx context.Context, j *hostapi.Journal, move, back mover, begin func() error) error {
-	u, err := p.findUse(ctx)
+func (d *memberDirs) swapUnits(ctx context.Context, j *hostapi.Journal, move, back mover, begin func() error) error {
+	u, err := d.findUse(ctx)
 	if err != nil {
 		return err
 	}
 	if !u.stopped() {
-		return p.hostError(hostapi.HostRunning, "", "%s", u)
+		return d.hostError(hostapi.HostRunning, "", "%s", u)
 	}
-	unlock, free, err := lockDB(p.dbPath(p.unitDir()))
+	unlock, free, err := lockDB(d.dbPath(d.unitDir()))
 	if err != nil {
-		return fmt.Errorf("%s: %w", p.member.Name, err)
+		return fmt.Errorf("%s: %w", d.member.Name, err)
 	}
 	defer unlock()
 	if !free {
-		return p.hostError(hostapi.HostRunning, "", "a process uses %s", p.dbPath(p.unitDir()))
+		return d.hostError(hostapi.HostRunning, "", "a process uses %s", d.dbPath(d.unitDir()))
 	}
 	if err := begin(); err != nil {
 		return err
 	}
 	for _, unit := range j.Here.Units {
 		if err := move(unit, swap); err != nil {
-			return fmt.Errorf("%s: %w", p.member.Name, err)
+			return fmt.Errorf("%s: %w", d.member.Name, err)
 		}
 	}
 	// An etcd that opened the database meanwhile waits for its lock, with the other paths still to open:
@@ -266,7 +266,7 @@ func (p *memberDirs) swapUnits(ctx context.Context, j *hostapi.Journal, move, ba
 		for _, away := range []string{unit.Staged, unit.Before} {
 			found, err := machine.FindDatabaseWriters(away)
 			if err != nil {
-				return fmt.Errorf("%s: look for processes: %w", p.member.Name, err)
+				return fmt.Errorf("%s: look for processes: %w", d.member.Name, err)
 			}
 			intruders = append(intruders, found...)
 		}
@@ -276,10 +276,10 @@ func (p *memberDirs) swapUnits(ctx context.Context, j *hostapi.Journal, move, ba
 	}
 	for _, unit := range j.Here.Units {
 		if err := back(unit, swap); err != nil {
-			return fmt.Errorf("%s: process %d came in between; put back: %w", p.member.Name, intruders[0].PID, err)
+			return fmt.Errorf("%s: process %d came in between; put back: %w", d.member.Name, intruders[0].PID, err)
 		}
 	}
-	return p.hostError(hostapi.HostRunning, "", "%s", placeUse{processes: intruders})
+	return d.hostError(hostapi.HostRunning, "", "%s", placeUse{processes: intruders})
 }
 
 // start starts the member. It records first that it will.
@@ -360,43 +360,43 @@ func (h *Host) prepareStart(ctx context.Context, p *memberDirs) error {
 }
 
 // prune removes the old dirs that an ended run has kept.
-func (p *memberDirs) prune(req hostapi.ApplyRequest) error {
-	if l, err := p.readLock(); err != nil {
+func (d *memberDirs) prune(req hostapi.ApplyRequest) error {
+	if l, err := d.readLock(); err != nil {
 		return err
 	} else if l != nil {
-		return p.lockedError(l, isDead(l))
+		return d.lockedError(l, isDead(l))
 	}
-	j, err := p.journal(req.Run)
+	j, err := d.journal(req.Run)
 	if err != nil {
 		return err
 	}
 	if j == nil || j.Ended.IsZero() {
-		return fmt.Errorf("%s: prune: run %s has not ended here", p.member.Name, req.Run)
+		return fmt.Errorf("%s: prune: run %s has not ended here", d.member.Name, req.Run)
 	}
-	for _, u := range p.units() {
+	for _, u := range d.units() {
 		if used, err := machine.FindOpeners(u.Before); err != nil {
 			return err
 		} else if len(used) > 0 {
-			return p.hostError(hostapi.HostRunning, "", "prune: %s", placeUse{processes: used})
+			return d.hostError(hostapi.HostRunning, "", "prune: %s", placeUse{processes: used})
 		}
-		if p.hasPresentData(u.Before) {
-			return p.hostError(hostapi.HostChanged, "", "prune: %s is mounted or linked as the present data of the "+
+		if d.hasPresentData(u.Before) {
+			return d.hostError(hostapi.HostChanged, "", "prune: %s is mounted or linked as the present data of the "+
 				"member, and stays", u.Before)
 		}
 	}
-	for _, u := range p.units() {
+	for _, u := range d.units() {
 		if err := os.RemoveAll(u.Before); err != nil {
-			return fmt.Errorf("%s: prune: %w", p.member.Name, err)
+			return fmt.Errorf("%s: prune: %w", d.member.Name, err)
 		}
 	}
 	return nil
 }
 
 // hasPresentData reports whether a directory contains that of the member's database or raft log, under any name.
-func (p *memberDirs) hasPresentData(dir string) (found bool) {
-	db, _ := filepath.EvalSymlinks(p.dbPath(p.unitDir())) // "" without a database
+func (d *memberDirs) hasPresentData(dir string) (found bool) {
+	db, _ := filepath.EvalSymlinks(d.dbPath(d.unitDir())) // "" without a database
 	dbDir, _ := filepath.Split(db)
-	for _, path := range []string{dbDir, p.wal} {
+	for _, path := range []string{dbDir, d.wal} {
 		present, err := os.Stat(path)
 		if err != nil {
 			continue

@@ -26,7 +26,7 @@ const askTimeout = 4 * time.Second
 
 // askQuorum asks the member's running etcd whether it has a quorum, at its listen addresses and with its own
 // certificates, which only this host has. It returns nil if no etcd runs, unless a kubelet or Docker reports that.
-func (p *memberDirs) askQuorum(ctx context.Context, use placeUse) *hostapi.HostAnswer {
+func (d *memberDirs) askQuorum(ctx context.Context, use placeUse) *hostapi.HostAnswer {
 	if use.ended != "" {
 		return &hostapi.HostAnswer{Quorum: decide.QuorumNo, Electing: true, Detail: use.ended}
 	}
@@ -34,19 +34,19 @@ func (p *memberDirs) askQuorum(ctx context.Context, use placeUse) *hostapi.HostA
 		return nil
 	}
 
-	flags, user, err := p.findListeners(ctx, use.processes)
+	flags, user, err := d.findListeners(ctx, use.processes)
 	if err != nil {
 		return &hostapi.HostAnswer{Quorum: decide.QuorumUnknown, Detail: err.Error()}
 	}
 	urls := localURLs(flags.ListenClient)
 	if len(urls) == 0 {
-		urls = localURLs([]string{p.member.ClientURL})
+		urls = localURLs([]string{d.member.ClientURL})
 	}
 	last := askAtEach(ctx, urls, user, flags.KeyPairs)
 	if last != nil && last.Quorum != decide.QuorumUnknown {
 		return last
 	}
-	if last != nil && last.Electing && p.answersPeers(ctx, flags) {
+	if last != nil && last.Electing && d.answersPeers(ctx, flags) {
 		// etcd serves peers as soon as it has read its data, and clients only once it has found a quorum.
 		return &hostapi.HostAnswer{Quorum: decide.QuorumNo, Electing: true,
 			Detail: "it has had no quorum since it was " +
@@ -96,12 +96,12 @@ func askAt(ctx context.Context, u string, configs []*tls.Config) (answer *hostap
 }
 
 // findListeners is [isolatedService.listeners] for every kind of service. Unknown settings are empty.
-func (p *memberDirs) findListeners(ctx context.Context,
+func (d *memberDirs) findListeners(ctx context.Context,
 	running []hostapi.Process) (*hostapi.Flags, machine.Account, error) {
-	if s, ok := p.service().(isolatedService); ok {
+	if s, ok := d.service().(isolatedService); ok {
 		return s.listeners(ctx, running)
 	}
-	flags, user := p.readProcessFlags(ctx, running)
+	flags, user := d.readProcessFlags(ctx, running)
 	return cmp.Or(flags, &hostapi.Flags{}), user, nil
 }
 
@@ -188,16 +188,16 @@ func askEtcd(ctx context.Context, u string, config *tls.Config) *hostapi.HostAns
 }
 
 // localPeerURLs returns the URLs at which this machine reaches the member's peer port.
-func (p *memberDirs) localPeerURLs(flags *hostapi.Flags) []string {
+func (d *memberDirs) localPeerURLs(flags *hostapi.Flags) []string {
 	if urls := localURLs(flags.ListenPeer); len(urls) > 0 {
 		return urls
 	}
-	return localURLs([]string{p.member.PeerURL})
+	return localURLs([]string{d.member.PeerURL})
 }
 
 // answersPeers reports whether etcd answers at a peer URL, with any answer.
-func (p *memberDirs) answersPeers(ctx context.Context, flags *hostapi.Flags) bool {
-	for _, u := range p.localPeerURLs(flags) {
+func (d *memberDirs) answersPeers(ctx context.Context, flags *hostapi.Flags) bool {
+	for _, u := range d.localPeerURLs(flags) {
 		response, err := get(ctx, u+"/version", insecureTLS())
 		if err == nil {
 			_ = response.Body.Close() // that there is one is the answer

@@ -70,8 +70,8 @@ func (c commands) exitError(verb string, code int, output string) error {
 }
 
 // timeout returns the limit for each command of the service.
-func (p *memberDirs) timeout() time.Duration {
-	if t := p.member.Service.Timeout; t > 0 {
+func (d *memberDirs) timeout() time.Duration {
+	if t := d.member.Service.Timeout; t > 0 {
 		return t
 	}
 	return hostapi.DefaultCommandTimeout

@@ -24,8 +24,8 @@ func stoppedFor(inactive, uptime time.Duration, lastWrite, now time.Time) time.D
 }
 
 // uptime returns the time since the boot of the member's machine, or 0 if it is unknown.
-func (p *memberDirs) uptime() time.Duration {
-	if p.member.ServiceProperties().SharesOnlyVolume { // its etcd may have run on another node
+func (d *memberDirs) uptime() time.Duration {
+	if d.member.ServiceProperties().SharesOnlyVolume { // its etcd may have run on another node
 		return 0
 	}
 	text, _ := os.ReadFile("/proc/uptime") // without it, the time is unknown

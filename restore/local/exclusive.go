@@ -17,10 +17,10 @@ const exclusiveTimeout = time.Minute
 
 // exclusively runs f while no other request changes the member. An earlier request may still run although its caller
 // has lost the connection or was killed. A process that dies leaves nothing behind.
-func (p *memberDirs) exclusively(ctx context.Context, f func() error) error {
-	file, err := os.OpenFile(filepath.Join(p.state, "working"), os.O_RDWR|os.O_CREATE, 0o600)
+func (d *memberDirs) exclusively(ctx context.Context, f func() error) error {
+	file, err := os.OpenFile(filepath.Join(d.state, "working"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return fmt.Errorf("%s: %w", p.member.Name, err)
+		return fmt.Errorf("%s: %w", d.member.Name, err)
 	}
 	defer file.Close()
 	deadline := time.NewTimer(exclusiveTimeout)
@@ -31,14 +31,14 @@ func (p *memberDirs) exclusively(ctx context.Context, f func() error) error {
 			return f()
 		}
 		if !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, unix.EINTR) {
-			return fmt.Errorf("%s: lock %s: %w", p.member.Name, file.Name(), err)
+			return fmt.Errorf("%s: lock %s: %w", d.member.Name, file.Name(), err)
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s: wait for an earlier request: %w", p.member.Name, context.Cause(ctx))
+			return fmt.Errorf("%s: wait for an earlier request: %w", d.member.Name, context.Cause(ctx))
 		case <-deadline.C:
 			return fmt.Errorf("%s: an earlier request still works here after %s: see what keeps the requorum "+
-				"processes on that host (a disk that hangs?), and run the same command again", p.member.Name,
+				"processes on that host (a disk that hangs?), and run the same command again", d.member.Name,
 				exclusiveTimeout)
 		case <-time.After(50 * time.Millisecond):
 		}

@@ -22,11 +22,11 @@ const (
 
 // copyIdle copies the database of an etcd that runs without a quorum. Such an etcd does not write, so the file is
 // complete. A write is an error.
-func (p *memberDirs) copyIdle(ctx context.Context, f *os.File, w io.Writer) error {
+func (d *memberDirs) copyIdle(ctx context.Context, f *os.File, w io.Writer) error {
 	before, err := f.Stat()
 	for begun := time.Now(); err == nil && time.Since(before.ModTime()) < idleTime; before, err = f.Stat() {
 		if time.Since(begun) > idleTimeout {
-			return p.awaitIdle(f)
+			return d.awaitIdle(f)
 		}
 		if err := timeout.Sleep(ctx, idleTime/5); err != nil {
 			return err
@@ -36,20 +36,20 @@ func (p *memberDirs) copyIdle(ctx context.Context, f *os.File, w io.Writer) erro
 		_, err = io.Copy(w, disk.NewContextReader(ctx, f))
 	}
 	if err != nil {
-		return fmt.Errorf("%s: read %s: %w", p.member.Name, f.Name(), err)
+		return fmt.Errorf("%s: read %s: %w", d.member.Name, f.Name(), err)
 	}
 	after, err := f.Stat()
 	if err != nil {
-		return fmt.Errorf("%s: %w", p.member.Name, err)
+		return fmt.Errorf("%s: %w", d.member.Name, err)
 	}
 	if !after.ModTime().Equal(before.ModTime()) || after.Size() != before.Size() {
-		return p.awaitIdle(f)
+		return d.awaitIdle(f)
 	}
 	return nil
 }
 
-func (p *memberDirs) awaitIdle(f *os.File) error {
-	return p.hostError(hostapi.HostChanged, "see whether the cluster serves again; else stop this etcd, and run the "+
+func (d *memberDirs) awaitIdle(f *os.File) error {
+	return d.hostError(hostapi.HostChanged, "see whether the cluster serves again; else stop this etcd, and run the "+
 		"same command again",
 		"a running etcd writes to %s while it is read", f.Name())
 }

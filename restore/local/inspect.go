@@ -199,12 +199,12 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *hostapi.State)
 }
 
 // checkStopFinds reports that a stop would miss the etcd that runs, as the status of the service has.
-func (p *memberDirs) checkStopFinds(runs *hostapi.Flags) []hostapi.Problem {
-	if _, isStartOnly := p.service().(startOnly); isStartOnly {
+func (d *memberDirs) checkStopFinds(runs *hostapi.Flags) []hostapi.Problem {
+	if _, isStartOnly := d.service().(startOnly); isStartOnly {
 		return []hostapi.Problem{problem(hostapi.ServiceCheck, "etcd runs as %s in a container, which requorum cannot stop: "+
 			"correct the member's service, or stop etcd by hand", runs.From)}
 	}
-	if service := p.member.Service; service.Status != "" && strings.Contains(service.Stop, service.Status) {
+	if service := d.member.Service; service.Status != "" && strings.Contains(service.Stop, service.Status) {
 		return []hostapi.Problem{problem(hostapi.ServiceCheck,
 			"etcd runs as %s, but the status and stop commands do not find "+
 				"it: remove or correct them, or stop etcd by hand", runs.From)}
@@ -214,17 +214,17 @@ func (p *memberDirs) checkStopFinds(runs *hostapi.Flags) []hostapi.Problem {
 
 // checkOwnerOfData finds a directory or a file in which the user of etcd may not write. The user can be nil. Only the
 // directory that is exchanged is in the way of a restore.
-func (p *memberDirs) checkOwnerOfData(user *machine.Owner) []hostapi.Problem {
+func (d *memberDirs) checkOwnerOfData(user *machine.Owner) []hostapi.Problem {
 	const wrong = "%s belongs to another user than that of etcd, user %d, who may not write there: it would not start"
-	if dir := p.unitDir(); user.LacksAccess(dir) {
+	if dir := d.unitDir(); user.LacksAccess(dir) {
 		return []hostapi.Problem{problem(decide.OwnerCheck, wrong+", and the new dir gets the old one's owner: %s", dir,
 			user.UID, user.ChownCommand(dir))}
 	}
-	for _, path := range p.etcdFiles() {
+	for _, path := range d.etcdFiles() {
 		if user.LacksAccess(path) {
-			dirs := []string{filepath.Join(p.data, "member")}
-			if p.apart {
-				dirs = append(dirs, p.wal)
+			dirs := []string{filepath.Join(d.data, "member")}
+			if d.apart {
+				dirs = append(dirs, d.wal)
 			}
 			found := problem(decide.OwnerCheck, wrong+" on its present data: %s", path, user.UID, user.ChownCommand(dirs...))
 			found.Warn = true
@@ -239,9 +239,9 @@ func problem(check message.Code, format string, args ...any) hostapi.Problem {
 }
 
 // keptOn returns those of the runs that have left an old dir on the file system of a directory.
-func (p *memberDirs) keptOn(dir string, runs []string) []string {
+func (d *memberDirs) keptOn(dir string, runs []string) []string {
 	return slices.DeleteFunc(slices.Clone(runs), func(run string) bool {
-		return !slices.ContainsFunc([]string{p.data, filepath.Join(p.data, "member"), p.wal}, func(unit string) bool {
+		return !slices.ContainsFunc([]string{d.data, filepath.Join(d.data, "member"), d.wal}, func(unit string) bool {
 			var here, old unix.Stat_t
 			return unix.Stat(dir, &here) == nil && unix.Stat(unit+".before-"+run, &old) == nil && here.Dev == old.Dev
 		})
@@ -249,11 +249,11 @@ func (p *memberDirs) keptOn(dir string, runs []string) []string {
 }
 
 // inspectPlaces finds the free space where the member's dirs are staged, and what keeps them from being exchanged.
-func (p *memberDirs) inspectPlaces(s *hostapi.State) (problems []hostapi.Problem) {
+func (d *memberDirs) inspectPlaces(s *hostapi.State) (problems []hostapi.Problem) {
 	add := func(check message.Code, format string, args ...any) {
 		problems = append(problems, problem(check, format, args...))
 	}
-	beside := nearestDir(filepath.Dir(p.unitDir())) // the directories of a container are created again
+	beside := nearestDir(filepath.Dir(d.unitDir())) // the directories of a container are created again
 	var err error
 	if s.FreeBytes, err = disk.Free(beside); err != nil {
 		add("disk space", "%v", err)
@@ -262,47 +262,47 @@ func (p *memberDirs) inspectPlaces(s *hostapi.State) (problems []hostapi.Problem
 	if err := unix.Stat(beside, &st); err == nil {
 		s.Device = fmt.Sprint(st.Dev)
 		if boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id"); err == nil { // cloned machines share all else
-			s.DirID = fmt.Sprintf("%s %d %d %s", bytes.TrimSpace(boot), st.Dev, st.Ino, strings.TrimPrefix(p.unitDir(), beside))
+			s.DirID = fmt.Sprintf("%s %d %d %s", bytes.TrimSpace(boot), st.Dev, st.Ino, strings.TrimPrefix(d.unitDir(), beside))
 		}
 	}
-	dirs := []string{beside, nearestDir(filepath.Dir(p.state))}
-	if p.apart {
-		beside := filepath.Dir(p.wal)
+	dirs := []string{beside, nearestDir(filepath.Dir(d.state))}
+	if d.apart {
+		beside := filepath.Dir(d.wal)
 		dirs = append(dirs, beside)
 		if s.WALFree, err = disk.Free(beside); err != nil {
 			add("disk space", "%v", err)
 		}
 	}
-	if s.KeptOnFullest = p.keptOn(beside, s.Kept); s.WALFree > 0 && s.WALFree < s.FreeBytes {
-		s.KeptOnFullest = p.keptOn(filepath.Dir(p.wal), s.Kept)
+	if s.KeptOnFullest = d.keptOn(beside, s.Kept); s.WALFree > 0 && s.WALFree < s.FreeBytes {
+		s.KeptOnFullest = d.keptOn(filepath.Dir(d.wal), s.Kept)
 	}
-	if mount, err := disk.IsMountPoint(p.wal); err == nil && mount {
+	if mount, err := disk.IsMountPoint(d.wal); err == nil && mount {
 		add("wal dir", "%s is a mount point, so it cannot be exchanged, and etcd could not make it "+
-			"either: use a directory inside it", p.wal)
+			"either: use a directory inside it", d.wal)
 	}
-	for _, dir := range []string{filepath.Join(p.data, "member"), filepath.Join(p.data, "member", "snap")} {
+	for _, dir := range []string{filepath.Join(d.data, "member"), filepath.Join(d.data, "member", "snap")} {
 		if mount, err := disk.IsMountPoint(dir); err == nil && mount {
-			add("mount", "%s is a mount point, so it cannot be exchanged: mount the disk at %s instead", dir, p.data)
+			add("mount", "%s is a mount point, so it cannot be exchanged: mount the disk at %s instead", dir, d.data)
 		}
 	}
-	for _, d := range dirs {
-		if err := unix.Access(d, unix.W_OK|unix.X_OK); err != nil {
-			add(hostapi.PermissionsCheck, "%s cannot be written to: %v; run requorum as a user who may", d, err)
+	for _, dir := range dirs {
+		if err := unix.Access(dir, unix.W_OK|unix.X_OK); err != nil {
+			add(hostapi.PermissionsCheck, "%s cannot be written to: %v; run requorum as a user who may", dir, err)
 		}
 	}
-	if info, err := os.Stat(p.data); err == nil && !info.IsDir() {
-		add(hostapi.DataDirCheck, "%s is not a directory", p.data)
+	if info, err := os.Stat(d.data); err == nil && !info.IsDir() {
+		add(hostapi.DataDirCheck, "%s is not a directory", d.data)
 	}
 	return problems
 }
 
 // checkForeignFiles finds a data dir that may be another program's. f are etcd's settings, or nil. If they name a data
 // dir, they decide: installers make it the home of etcd's user, or keep other files there.
-func (p *memberDirs) checkForeignFiles(f *hostapi.Flags) []hostapi.Problem {
-	if _, err := os.Lstat(filepath.Join(p.data, "member")); !isMissing(err) || f != nil && f.DataDir != "" {
+func (d *memberDirs) checkForeignFiles(f *hostapi.Flags) []hostapi.Problem {
+	if _, err := os.Lstat(filepath.Join(d.data, "member")); !isMissing(err) || f != nil && f.DataDir != "" {
 		return nil
 	}
-	others, _ := p.otherFiles(p.data) // what is wrong with it is reported apart
+	others, _ := d.otherFiles(d.data) // what is wrong with it is reported apart
 	var names []string
 	for _, e := range others {
 		// A file system, the home of a user and etcd's --auto-tls leave these.
@@ -315,6 +315,6 @@ func (p *memberDirs) checkForeignFiles(f *hostapi.Flags) []hostapi.Problem {
 	}
 	return []hostapi.Problem{problem(hostapi.DataDirCheck,
 		"%s holds %s and no directory member, so it may be another program's: "+
-			"correct data_dir; if etcd's own data was lost there: mkdir %[1]s/member", p.data,
+			"correct data_dir; if etcd's own data was lost there: mkdir %[1]s/member", d.data,
 		strings.Join(names[:min(3, len(names))], ", "))}
 }

@@ -11,12 +11,12 @@ import (
 
 // waitsToJoin returns [hostapi.State].WaitsToJoin. Members that have all lost their data wait for each other in this
 // way, for 10 s each.
-func (p *memberDirs) waitsToJoin(ctx context.Context, use placeUse) bool {
-	if len(use.processes) == 0 || !lastWrite(p.wal).IsZero() || slices.ContainsFunc(use.processes, mayHaveLogOpen) {
+func (d *memberDirs) waitsToJoin(ctx context.Context, use placeUse) bool {
+	if len(use.processes) == 0 || !lastWrite(d.wal).IsZero() || slices.ContainsFunc(use.processes, mayHaveLogOpen) {
 		return false
 	}
 
-	flags, _ := p.readProcessFlags(ctx, use.processes)
+	flags, _ := d.readProcessFlags(ctx, use.processes)
 	return flags != nil && flags.InitialState == "existing"
 }
 

@@ -39,19 +39,19 @@ const (
 
 // inspectEnd adds how the last run of etcd has ended. It leaves out the end of a stopped etcd whose files have changed
 // since, because a person may have removed the cause.
-func (p *memberDirs) inspectEnd(ctx context.Context, s *hostapi.State) {
-	run := p.findLastRun(ctx)
+func (d *memberDirs) inspectEnd(ctx context.Context, s *hostapi.State) {
+	run := d.findLastRun(ctx)
 	switch {
 	case run.hasTimedOut:
 		s.Exits = 0
-	case s.Active || !p.hasChangedSince(run.ended.Add(lastWriteDelay)):
+	case s.Active || !d.hasChangedSince(run.ended.Add(lastWriteDelay)):
 		s.LastEnd = run.End()
 	}
 }
 
 // findLastRun returns the last run as its service has seen it. If etcd has log files, its fatal records are only there.
-func (p *memberDirs) findLastRun(ctx context.Context) endedRun {
-	service, keepsOutput := p.service().(loggingService)
+func (d *memberDirs) findLastRun(ctx context.Context) endedRun {
+	service, keepsOutput := d.service().(loggingService)
 	if !keepsOutput {
 		return endedRun{}
 	}
@@ -60,7 +60,7 @@ func (p *memberDirs) findLastRun(ctx context.Context) endedRun {
 		return run
 	}
 	if end := run.End(); end.Fault == etcd.FaultUnclear {
-		logged := p.readLogFiles(p.service().forecast(ctx))
+		logged := d.readLogFiles(d.service().forecast(ctx))
 		if logged.End() != nil && run.ended.Sub(logged.ended).Abs() < sameRunWithin {
 			run.Output = logged.Output
 		}
@@ -70,11 +70,11 @@ func (p *memberDirs) findLastRun(ctx context.Context) endedRun {
 
 // readLogFiles returns the run that has left its last words in one of etcd's log files, or in some others. It is zero
 // if there are none, or if a later run has written to another of these files.
-func (p *memberDirs) readLogFiles(o machine.Launch, others ...string) endedRun {
+func (d *memberDirs) readLogFiles(o machine.Launch, others ...string) endedRun {
 	var runs []endedRun
 	if o.Flags != nil {
 		for _, path := range o.Flags.LogFiles {
-			runs = append(runs, readLogFile(p.programAccount(o), path))
+			runs = append(runs, readLogFile(d.programAccount(o), path))
 		}
 	}
 	for _, path := range others {
@@ -113,8 +113,8 @@ func readEndOfLog(f *os.File) endedRun {
 }
 
 // hasChangedSince reports whether any of etcd's own files was written, replaced or given to another user.
-func (p *memberDirs) hasChangedSince(moment time.Time) bool {
-	return slices.ContainsFunc(p.etcdFiles(), func(path string) bool {
+func (d *memberDirs) hasChangedSince(moment time.Time) bool {
+	return slices.ContainsFunc(d.etcdFiles(), func(path string) bool {
 		info, err := os.Stat(path)
 		return err == nil && ctime(info) > moment.UnixNano()
 	})
@@ -122,10 +122,10 @@ func (p *memberDirs) hasChangedSince(moment time.Time) bool {
 
 // etcdFiles returns the directories and files below the data dir in which etcd writes, each directory first. They need
 // not exist.
-func (p *memberDirs) etcdFiles() []string {
-	db := p.dbPath(p.unitDir())
-	logs, _ := filepath.Glob(filepath.Join(globQuote(p.wal), "*.wal")) // it is quoted
-	return append([]string{filepath.Join(p.data, "member"), filepath.Dir(db), db, p.wal}, logs...)
+func (d *memberDirs) etcdFiles() []string {
+	db := d.dbPath(d.unitDir())
+	logs, _ := filepath.Glob(filepath.Join(globQuote(d.wal), "*.wal")) // it is quoted
+	return append([]string{filepath.Join(d.data, "member"), filepath.Dir(db), db, d.wal}, logs...)
 }
 
 // quoteEnd returns an end as the last part of a sentence, or "" for nil.

@@ -171,8 +171,8 @@ func (h *Host) act(ctx context.Context, p *memberDirs, req hostapi.ApplyRequest)
 }
 
 // hostError returns a [hostapi.HostError] about the member.
-func (p *memberDirs) hostError(code hostapi.HostCode, advice, format string, args ...any) error {
-	return &hostapi.HostError{Code: code, Member: p.member.Name, Advice: advice, What: fmt.Sprintf(format, args...)}
+func (d *memberDirs) hostError(code hostapi.HostCode, advice, format string, args ...any) error {
+	return &hostapi.HostError{Code: code, Member: d.member.Name, Advice: advice, What: fmt.Sprintf(format, args...)}
 }
 
 func isMissing(err error) bool { return errors.Is(err, os.ErrNotExist) }

@@ -17,45 +17,45 @@ import (
 	"github.com/requorum/requorum/restore/machine"
 )
 
-func (p *memberDirs) lockFile() string { return filepath.Join(p.state, "lock") }
+func (d *memberDirs) lockFile() string { return filepath.Join(d.state, "lock") }
 
 // readLock returns the lock, or nil if the member is not locked.
-func (p *memberDirs) readLock() (*hostapi.Lock, error) {
-	data, err := os.ReadFile(p.lockFile())
+func (d *memberDirs) readLock() (*hostapi.Lock, error) {
+	data, err := os.ReadFile(d.lockFile())
 	if isMissing(err) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: read the lock: %w", p.member.Name, err)
+		return nil, fmt.Errorf("%s: read the lock: %w", d.member.Name, err)
 	}
 	var l hostapi.Lock
 	if err := json.Unmarshal(data, &l); err != nil {
 		return nil, fmt.Errorf("%s: the lock %s is unreadable (%w): see which run left it in the journals "+
-			"beside it, and remove it if no requorum runs", p.member.Name, p.lockFile(), err)
+			"beside it, and remove it if no requorum runs", d.member.Name, d.lockFile(), err)
 	}
 	return &l, nil
 }
 
 // withGuard runs f while no other process changes the lock. It locks the state directory itself: a process that dies
 // leaves nothing behind.
-func (p *memberDirs) withGuard(ctx context.Context, f func() error) error {
-	d, err := os.Open(p.state)
+func (d *memberDirs) withGuard(ctx context.Context, f func() error) error {
+	dir, err := os.Open(d.state)
 	if err != nil {
-		return fmt.Errorf("%s: %w", p.member.Name, p.explainClosedState(err))
+		return fmt.Errorf("%s: %w", d.member.Name, d.explainClosedState(err))
 	}
-	defer d.Close()
+	defer dir.Close()
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	for {
-		err := unix.Flock(int(d.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+		err := unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 		if err == nil {
 			return f()
 		}
 		if !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, unix.EINTR) {
-			return fmt.Errorf("%s: guard %s: %w", p.member.Name, p.state, err)
+			return fmt.Errorf("%s: guard %s: %w", d.member.Name, d.state, err)
 		}
 		if timeout.Sleep(ctx, 20*time.Millisecond) != nil {
-			return fmt.Errorf("%s: guard %s: %w", p.member.Name, p.state, ctx.Err())
+			return fmt.Errorf("%s: guard %s: %w", d.member.Name, d.state, ctx.Err())
 		}
 	}
 }
@@ -80,8 +80,8 @@ func isDead(l *hostapi.Lock) bool {
 	return l.Start != "" && start != "" && start != l.Start
 }
 
-func (p *memberDirs) lockedError(l *hostapi.Lock, isDead bool) error {
-	return &hostapi.HostError{Code: hostapi.HostLocked, Member: p.member.Name, Lock: l, Dead: isDead,
+func (d *memberDirs) lockedError(l *hostapi.Lock, isDead bool) error {
+	return &hostapi.HostError{Code: hostapi.HostLocked, Member: d.member.Name, Lock: l, Dead: isDead,
 		What: fmt.Sprintf("run %s of %s on %s (pid %d) holds the lock", l.Run, l.User, l.Host, l.PID)}
 }
 
@@ -129,41 +129,41 @@ func (h *Host) lock(ctx context.Context, p *memberDirs, req hostapi.ApplyRequest
 }
 
 // hasEnded reports whether a run has ended here. Its owner may have been killed before it removed the lock.
-func (p *memberDirs) hasEnded(run string) bool {
-	j, err := p.journal(run)
+func (d *memberDirs) hasEnded(run string) bool {
+	j, err := d.journal(run)
 	return err == nil && j != nil && !j.Ended.IsZero()
 }
 
 // makeState makes the state directory. Its files are private, but everyone may test for the marker by name: a start
 // command may run as another user.
-func (p *memberDirs) makeState() error {
-	if err := os.Mkdir(p.state, 0o711); errors.Is(err, os.ErrExist) {
+func (d *memberDirs) makeState() error {
+	if err := os.Mkdir(d.state, 0o711); errors.Is(err, os.ErrExist) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	return os.Chmod(p.state, 0o711) // whatever the umask
+	return os.Chmod(d.state, 0o711) // whatever the umask
 }
 
 // explainClosedState adds the remedy to an error that means that the state directory is another user's.
-func (p *memberDirs) explainClosedState(err error) error {
+func (d *memberDirs) explainClosedState(err error) error {
 	if !errors.Is(err, os.ErrPermission) {
 		return err
 	}
 	return fmt.Errorf("%w; another user has restored this member: run requorum as that user, or move %s aside if "+
-		"that restore is finished", err, p.state)
+		"that restore is finished", err, d.state)
 }
 
 // createLock creates the complete lock file, or fails if there is one.
-func (p *memberDirs) createLock(l hostapi.Lock) error {
+func (d *memberDirs) createLock(l hostapi.Lock) error {
 	data, err := json.MarshalIndent(l, "", "  ")
 	if err != nil {
 		return err
 	}
-	tmp := p.lockFile() + "." + l.Token
+	tmp := d.lockFile() + "." + l.Token
 	f, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
-		return fmt.Errorf("%s: lock: %w", p.member.Name, err)
+		return fmt.Errorf("%s: lock: %w", d.member.Name, err)
 	}
 	defer os.Remove(tmp)
 	_, err = f.Write(data)
@@ -174,62 +174,62 @@ func (p *memberDirs) createLock(l hostapi.Lock) error {
 		err = cerr
 	}
 	if err == nil {
-		err = os.Link(tmp, p.lockFile())
+		err = os.Link(tmp, d.lockFile())
 	}
 	if err == nil {
-		err = disk.Sync(p.state)
+		err = disk.Sync(d.state)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: lock: %w", p.member.Name, err)
+		return fmt.Errorf("%s: lock: %w", d.member.Name, err)
 	}
 	return nil
 }
 
-func (p *memberDirs) writeLock(l hostapi.Lock) error {
+func (d *memberDirs) writeLock(l hostapi.Lock) error {
 	data, err := json.MarshalIndent(l, "", "  ")
 	if err != nil {
 		return err
 	}
-	if err := disk.Replace(p.lockFile(), data, nil); err != nil {
-		return fmt.Errorf("%s: lock: %w", p.member.Name, err)
+	if err := disk.Replace(d.lockFile(), data, nil); err != nil {
+		return fmt.Errorf("%s: lock: %w", d.member.Name, err)
 	}
 	return nil
 }
 
 // checkOwner refuses a request whose owner does not have the lock: another process has taken over the run, or it has
 // ended.
-func (p *memberDirs) checkOwner(run string, o hostapi.Owner) error {
-	l, err := p.readLock()
+func (d *memberDirs) checkOwner(run string, o hostapi.Owner) error {
+	l, err := d.readLock()
 	if err != nil {
 		return err
 	}
 	if l == nil {
-		return p.hostError(hostapi.HostLocked, "run the same command again", "the lock of run %s is gone", run)
+		return d.hostError(hostapi.HostLocked, "run the same command again", "the lock of run %s is gone", run)
 	}
 	if l.Run != run || l.Owner.Token != o.Token {
-		return p.lockedError(l, isDead(l))
+		return d.lockedError(l, isDead(l))
 	}
 	return nil
 }
 
 // renewLock renews the heartbeat, unless the lock has another owner.
-func (p *memberDirs) renewLock(run string, o hostapi.Owner, now time.Time) error {
-	return p.withGuard(context.Background(), func() error {
-		if err := p.checkOwner(run, o); err != nil {
+func (d *memberDirs) renewLock(run string, o hostapi.Owner, now time.Time) error {
+	return d.withGuard(context.Background(), func() error {
+		if err := d.checkOwner(run, o); err != nil {
 			return err
 		}
-		l, err := p.readLock()
+		l, err := d.readLock()
 		if err != nil {
 			return err
 		}
 		l.Heartbeat = now.UTC()
-		return p.writeLock(*l)
+		return d.writeLock(*l)
 	})
 }
 
 // unlock ends the run here and removes the lock.
-func (p *memberDirs) unlock(req hostapi.ApplyRequest, now time.Time) error {
-	j, err := p.journal(req.Run)
+func (d *memberDirs) unlock(req hostapi.ApplyRequest, now time.Time) error {
+	j, err := d.journal(req.Run)
 	if err != nil {
 		return err
 	}
@@ -238,31 +238,31 @@ func (p *memberDirs) unlock(req hostapi.ApplyRequest, now time.Time) error {
 		if req.Plan != nil {
 			j.Plan = *req.Plan
 		}
-		if err := p.writeJournal(j); err != nil {
+		if err := d.writeJournal(j); err != nil {
 			return err
 		}
 	}
-	return p.release(req)
+	return d.release(req)
 }
 
 // isUnlocked reports whether the run has ended here and removed its lock.
-func (p *memberDirs) isUnlocked(run string) (bool, error) {
-	if l, err := p.readLock(); l != nil || err != nil {
+func (d *memberDirs) isUnlocked(run string) (bool, error) {
+	if l, err := d.readLock(); l != nil || err != nil {
 		return false, err
 	}
-	j, err := p.journal(run)
+	j, err := d.journal(run)
 	return j != nil && !j.Ended.IsZero(), err
 }
 
 // release removes the lock and keeps the journal.
-func (p *memberDirs) release(req hostapi.ApplyRequest) error {
-	return p.withGuard(context.Background(), func() error {
-		if err := p.checkOwner(req.Run, req.Owner); err != nil {
+func (d *memberDirs) release(req hostapi.ApplyRequest) error {
+	return d.withGuard(context.Background(), func() error {
+		if err := d.checkOwner(req.Run, req.Owner); err != nil {
 			return err
 		}
-		if err := os.Remove(p.lockFile()); err != nil {
-			return fmt.Errorf("%s: give the lock back: %w", p.member.Name, err)
+		if err := os.Remove(d.lockFile()); err != nil {
+			return fmt.Errorf("%s: give the lock back: %w", d.member.Name, err)
 		}
-		return disk.Sync(p.state)
+		return disk.Sync(d.state)
 	})
 }

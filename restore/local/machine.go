@@ -16,38 +16,38 @@ import (
 
 // refuseOtherMachine returns an error if a member without a host is on another machine, as when a configuration was
 // copied. A missing address alone does not show that, because it may be translated to this machine.
-func (p *memberDirs) refuseOtherMachine(ctx context.Context, cluster []hostapi.Member) error {
-	if len(cluster) == 0 || p.member.ServiceProperties().HasDockerNetwork {
+func (d *memberDirs) refuseOtherMachine(ctx context.Context, cluster []hostapi.Member) error {
+	if len(cluster) == 0 || d.member.ServiceProperties().HasDockerNetwork {
 		return nil
 	}
-	address, all := findAddress(ctx, p.member)
+	address, all := findAddress(ctx, d.member)
 	if len(all) == 0 || len(machine.OwnAddresses(all)) > 0 {
 		return nil
 	}
 	wrong := fmt.Errorf("%s has no host, but its address %s is not on this machine: give it the line "+
-		"\"host: ssh://root@%[2]s\" in the configuration", p.member.Name, address)
+		"\"host: ssh://root@%[2]s\" in the configuration", d.member.Name, address)
 	for _, m := range cluster {
-		if _, all := findAddress(ctx, m); len(machine.OwnAddresses(all)) > 0 && m.Name == p.member.Name {
+		if _, all := findAddress(ctx, m); len(machine.OwnAddresses(all)) > 0 && m.Name == d.member.Name {
 			return nil // its address has changed since the run was planned
 		} else if len(machine.OwnAddresses(all)) > 0 {
 			return fmt.Errorf("%w; this is the machine of %s", wrong, m.Name)
 		}
 	}
-	found := memberIn(p.data, p.wal)
+	found := memberIn(d.data, d.wal)
 	urls := slices.Concat(found.PeerURLs, found.ClientURLs)
 	isThere := func(raw string) bool {
 		ips := lookUpURL(ctx, raw)
 		return len(ips) == 0 || slices.ContainsFunc(ips, all[0].Equal)
 	}
 	if len(found.ClientURLs) > 0 && !slices.ContainsFunc(urls, isThere) {
-		return fmt.Errorf("%w, or correct its URLs; the data in %s is that of %s at %s", wrong, p.data, found.Name,
+		return fmt.Errorf("%w, or correct its URLs; the data in %s is that of %s at %s", wrong, d.data, found.Name,
 			message.SafeLine(strings.Join(urls, ", ")))
 	}
-	_, data := os.Lstat(p.data)
-	_, state := os.Lstat(p.state)
+	_, data := os.Lstat(d.data)
+	_, state := os.Lstat(d.state)
 	isRemote := func(m hostapi.Member) bool { return m.Host != "" && m.Host != hostapi.HostLocal }
 	if isMissing(data) && isMissing(state) && slices.ContainsFunc(cluster, isRemote) {
-		return fmt.Errorf("%w; if this is its machine, create its data dir %s for etcd's user", wrong, p.data)
+		return fmt.Errorf("%w; if this is its machine, create its data dir %s for etcd's user", wrong, d.data)
 	}
 	return nil
 }

@@ -77,32 +77,32 @@ func newMemberDirs(m hostapi.Member, run string) (*memberDirs, error) {
 // keepsDataDir reports whether only the member directory in the data dir is exchanged. This is the case if the data dir
 // is a mount point, a container's, or has other files, such as the configuration of etcd on k3s and RKE2. A run does
 // not change its choice.
-func (p *memberDirs) keepsDataDir() (bool, error) {
-	if p.run != "" {
-		if j, err := p.journal(p.run); err != nil {
+func (d *memberDirs) keepsDataDir() (bool, error) {
+	if d.run != "" {
+		if j, err := d.journal(d.run); err != nil {
 			return false, err
 		} else if j != nil && len(j.Here.Units) > 0 {
-			return j.Here.Units[0].Live == filepath.Join(p.data, "member"), nil
+			return j.Here.Units[0].Live == filepath.Join(d.data, "member"), nil
 		}
 	}
-	if p.member.ServiceProperties().HasDockerVolume {
+	if d.member.ServiceProperties().HasDockerVolume {
 		return true, nil
 	}
-	if mount, err := disk.IsMountPoint(p.data); mount || err != nil {
+	if mount, err := disk.IsMountPoint(d.data); mount || err != nil {
 		return mount, err
 	}
-	others, err := p.otherFiles(p.data)
+	others, err := d.otherFiles(d.data)
 	return len(others) > 0, err
 }
 
 // otherFiles returns the entries of a data dir that do not belong to the member.
-func (p *memberDirs) otherFiles(dataDir string) (others []fs.DirEntry, err error) {
+func (d *memberDirs) otherFiles(dataDir string) (others []fs.DirEntry, err error) {
 	entries, err := os.ReadDir(dataDir)
 	if isMissing(err) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOTDIR) {
 		return nil, nil // the checks report what is wrong with it
 	}
 	for _, e := range entries {
-		if e.Name() != "member" && !p.isServiceFile(e.Name()) && !disk.IsInside(p.wal, filepath.Join(p.data, e.Name())) {
+		if e.Name() != "member" && !d.isServiceFile(e.Name()) && !disk.IsInside(d.wal, filepath.Join(d.data, e.Name())) {
 			others = append(others, e)
 		}
 	}
@@ -110,8 +110,8 @@ func (p *memberDirs) otherFiles(dataDir string) (others []fs.DirEntry, err error
 }
 
 // isServiceFile reports whether an entry of the data dir is written by a restore or by the start script of an image.
-func (p *memberDirs) isServiceFile(name string) bool {
-	switch p.member.ServiceKind() {
+func (d *memberDirs) isServiceFile(name string) bool {
+	switch d.member.ServiceKind() {
 	case hostapi.ServiceStatefulSet:
 		return slices.Contains([]string{podState, idFile, joinFile}, name)
 	case hostapi.ServiceDocker:
@@ -123,13 +123,13 @@ func (p *memberDirs) isServiceFile(name string) bool {
 
 // linkOtherFiles links the other files of the old data dir into the new one, such as a configuration that etcd reads at
 // its start. Only runs of earlier versions, and their rollbacks, exchange such a data dir as a whole.
-func (p *memberDirs) linkOtherFiles(j *hostapi.Journal) error {
-	if p.inner {
+func (d *memberDirs) linkOtherFiles(j *hostapi.Journal) error {
+	if d.inner {
 		return nil
 	}
-	for _, run := range []string{p.run, j.Plan.Of} {
-		old := p.data + ".before-" + run
-		files, err := p.otherFiles(old)
+	for _, run := range []string{d.run, j.Plan.Of} {
+		old := d.data + ".before-" + run
+		files, err := d.otherFiles(old)
 		if err != nil {
 			return err
 		}
@@ -137,7 +137,7 @@ func (p *memberDirs) linkOtherFiles(j *hostapi.Journal) error {
 			if !f.Type().IsRegular() {
 				continue
 			}
-			if err := os.Link(filepath.Join(old, f.Name()), filepath.Join(p.data, f.Name())); err != nil &&
+			if err := os.Link(filepath.Join(old, f.Name()), filepath.Join(d.data, f.Name())); err != nil &&
 				!errors.Is(err, fs.ErrExist) {
 				return err
 			}
@@ -147,31 +147,31 @@ func (p *memberDirs) linkOtherFiles(j *hostapi.Journal) error {
 }
 
 // unitDir returns the directory that is exchanged for the data dir.
-func (p *memberDirs) unitDir() string {
-	if p.inner {
-		return filepath.Join(p.data, "member")
+func (d *memberDirs) unitDir() string {
+	if d.inner {
+		return filepath.Join(d.data, "member")
 	}
-	return p.data
+	return d.data
 }
 
 // units returns the units with their paths, without identities.
-func (p *memberDirs) units() []hostapi.Unit {
+func (d *memberDirs) units() []hostapi.Unit {
 	unit := func(live string) hostapi.Unit {
-		return hostapi.Unit{Live: live, Staged: live + ".staged-" + p.run, Before: live + ".before-" + p.run}
+		return hostapi.Unit{Live: live, Staged: live + ".staged-" + d.run, Before: live + ".before-" + d.run}
 	}
-	units := []hostapi.Unit{unit(p.unitDir())}
-	if p.apart {
-		units = append(units, unit(p.wal))
+	units := []hostapi.Unit{unit(d.unitDir())}
+	if d.apart {
+		units = append(units, unit(d.wal))
 	}
 	return units
 }
 
 // keptRuns returns the runs whose old dirs still exist.
-func (p *memberDirs) keptRuns() (runs []string, err error) {
-	for _, unit := range []string{p.data, filepath.Join(p.data, "member"), p.wal} {
+func (d *memberDirs) keptRuns() (runs []string, err error) {
+	for _, unit := range []string{d.data, filepath.Join(d.data, "member"), d.wal} {
 		entries, err := os.ReadDir(filepath.Dir(unit))
 		if err != nil && !isMissing(err) {
-			return nil, fmt.Errorf("%s: %w", p.member.Name, err)
+			return nil, fmt.Errorf("%s: %w", d.member.Name, err)
 		}
 		for _, e := range entries {
 			if run, ok := strings.CutPrefix(e.Name(), filepath.Base(unit)+".before-"); ok && !slices.Contains(runs, run) {
@@ -183,20 +183,20 @@ func (p *memberDirs) keptRuns() (runs []string, err error) {
 }
 
 // dbPath returns the path of the database in a unit of the data dir.
-func (p *memberDirs) dbPath(unit string) string {
-	if p.inner {
+func (d *memberDirs) dbPath(unit string) string {
+	if d.inner {
 		return filepath.Join(unit, "snap", "db")
 	}
 	return filepath.Join(unit, "member", "snap", "db")
 }
 
 // hasMember reports whether the member's data dir has a database.
-func (p *memberDirs) hasMember() bool {
-	_, err := os.Stat(p.dbPath(p.unitDir()))
+func (d *memberDirs) hasMember() bool {
+	_, err := os.Stat(d.dbPath(d.unitDir()))
 	return err == nil
 }
 
-func (p *memberDirs) markerPath() string { return filepath.Join(p.state, "inhibited") }
+func (d *memberDirs) markerPath() string { return filepath.Join(d.state, "inhibited") }
 
 // resolveLinks follows symbolic links. The last element of the path need not exist.
 func resolveLinks(path string) (string, error) {

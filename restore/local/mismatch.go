@@ -44,15 +44,15 @@ func compareFlags(runs, would *hostapi.Flags) (found []hostapi.Problem) {
 
 // compareWithMember returns the differences between the configuration and the settings that the member's etcd has, or
 // would have. ports are those of the member's URLs that are in use.
-func (p *memberDirs) compareWithMember(f *hostapi.Flags, ports []hostapi.Port) (found []hostapi.Problem) {
-	m := p.member
+func (d *memberDirs) compareWithMember(f *hostapi.Flags, ports []hostapi.Port) (found []hostapi.Problem) {
+	m := d.member
 	differ := func(what, configured, actual string) {
 		found = append(found, flagsProblem(f, "%s is %s in the configuration, %s by %s", what, configured, actual, f.From))
 	}
 	if f.Name != "" && f.Name != m.Name {
 		differ("name", m.Name, f.Name)
 	}
-	if dir := filepath.Clean(f.DataDir); f.DataDir != "" && dir != filepath.Clean(m.DataDir) && dir != p.data {
+	if dir := filepath.Clean(f.DataDir); f.DataDir != "" && dir != filepath.Clean(m.DataDir) && dir != d.data {
 		differ("data dir", m.DataDir, f.DataDir)
 	}
 	have, want := machine.WALDirOf(m.DataDir, f.WALDir), machine.WALDirOf(m.DataDir, m.WALDir)
@@ -65,7 +65,7 @@ func (p *memberDirs) compareWithMember(f *hostapi.Flags, ports []hostapi.Port) (
 	}
 	advertised := slices.Concat(f.AdvertisePeer, f.AdvertiseClient, []string{defaultPeerURL})
 	urls := map[string][]string{m.PeerURL: f.ListenPeer, m.ClientURL: f.ListenClient}
-	if p.member.ServiceProperties().HasDockerNetwork { // it can be published at any port
+	if d.member.ServiceProperties().HasDockerNetwork { // it can be published at any port
 		delete(urls, m.ClientURL)
 	}
 	for configured, listens := range urls {

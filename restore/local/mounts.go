@@ -10,10 +10,10 @@ import (
 )
 
 // usedPaths returns the directories of the member, and those to which its links lead. They need not exist.
-func (p *memberDirs) usedPaths() []string {
-	paths := []string{p.data, p.wal}
+func (d *memberDirs) usedPaths() []string {
+	paths := []string{d.data, d.wal}
 	for _, dir := range []string{"member", "member/snap", "member/wal"} {
-		dir = filepath.Join(p.data, dir)
+		dir = filepath.Join(d.data, dir)
 		if target, err := os.Readlink(dir); err == nil && filepath.IsAbs(target) {
 			dir = filepath.Clean(target)
 		} else if err == nil {
@@ -26,8 +26,8 @@ func (p *memberDirs) usedPaths() []string {
 
 // refuseUnmounted returns an error if a disk of the member is not mounted. It may have the newest data and the journal
 // of a run, and would cover restored data later.
-func (p *memberDirs) refuseUnmounted(expected []disk.Mount) error {
-	paths := p.usedPaths()
+func (d *memberDirs) refuseUnmounted(expected []disk.Mount) error {
+	paths := d.usedPaths()
 	for round := 0; round < 4 && len(paths) > 0; round++ { // each follows the binds of the one before
 		var sources []string
 		for _, m := range expected {
@@ -42,7 +42,7 @@ func (p *memberDirs) refuseUnmounted(expected []disk.Mount) error {
 			}
 			if !disk.MayBeMountPoint(point) || m.Bound != "" && !disk.IsSameFile(m.Bound, point) {
 				return fmt.Errorf("%s: %s is not mounted as %s has it: mount it, or remove it there if the disk is "+
-					"lost; do not start etcd before", p.member.Name, point, m.NamedIn)
+					"lost; do not start etcd before", d.member.Name, point, m.NamedIn)
 			}
 			if m.Bound == "" {
 				continue

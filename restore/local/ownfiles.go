@@ -10,21 +10,21 @@ import (
 )
 
 // openDB opens the database in a unit of the data dir.
-func (p *memberDirs) openDB(unit string) (*os.File, error) {
-	return machine.OpenBelow(p.topOf(unit), p.dbPath(unit))
+func (d *memberDirs) openDB(unit string) (*os.File, error) {
+	return machine.OpenBelow(d.topOf(unit), d.dbPath(unit))
 }
 
 // topOf returns the directory that has the member directory of a unit.
-func (p *memberDirs) topOf(unit string) string {
-	if p.inner {
-		return p.data
+func (d *memberDirs) topOf(unit string) string {
+	if d.inner {
+		return d.data
 	}
 	return unit
 }
 
 // checkDB returns an error if [memberDirs.openDB] does.
-func (p *memberDirs) checkDB(unit string) error {
-	f, err := p.openDB(unit)
+func (d *memberDirs) checkDB(unit string) error {
+	f, err := d.openDB(unit)
 	if err != nil {
 		return err
 	}
@@ -32,10 +32,10 @@ func (p *memberDirs) checkDB(unit string) error {
 }
 
 // checkLog returns an error if a file of a raft log is a link that must not be followed.
-func (p *memberDirs) checkLog(unit, wal string) error {
+func (d *memberDirs) checkLog(unit, wal string) error {
 	top := wal
-	if disk.IsInside(wal, p.topOf(unit)) {
-		top = p.topOf(unit)
+	if disk.IsInside(wal, d.topOf(unit)) {
+		top = d.topOf(unit)
 	}
 	entries, _ := os.ReadDir(wal) // the reader of the log reports that
 	for _, e := range entries {

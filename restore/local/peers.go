@@ -16,12 +16,12 @@ import (
 const longestStart = 5 * time.Minute
 
 // inspectPeers returns how the member's etcd reaches the other voters, or nil unless it runs.
-func (p *memberDirs) inspectPeers(ctx context.Context, use placeUse) *etcd.PeerView {
+func (d *memberDirs) inspectPeers(ctx context.Context, use placeUse) *etcd.PeerView {
 	if len(use.processes) == 0 {
 		return nil
 	}
-	view := p.readStoredPeers()
-	sharesMachine := !p.member.ServiceProperties().SharesOnlyVolume
+	view := d.readStoredPeers()
+	sharesMachine := !d.member.ServiceProperties().SharesOnlyVolume
 
 	// A connection from here shows nothing about an etcd with a network of its own. Only its log does.
 	sharesNetwork := sharesMachine && !use.hasOwnPorts
@@ -33,15 +33,15 @@ func (p *memberDirs) inspectPeers(ctx context.Context, use placeUse) *etcd.PeerV
 		}
 	}
 
-	flags, user, err := p.findListeners(ctx, use.processes)
+	flags, user, err := d.findListeners(ctx, use.processes)
 	if err == nil {
-		view.Listen = p.findListenPeer(ctx, use, flags)
-		view.IsListening, view.IsSilent = p.probeOwnPort(ctx, flags, user)
+		view.Listen = d.findListenPeer(ctx, use, flags)
+		view.IsListening, view.IsSilent = d.probeOwnPort(ctx, flags, user)
 	}
 	dialing.Wait()
 
 	// The kernel also knows a port that a firewall hides, and one whose queue a suspended process has let run full.
-	isPeerPort := func(port hostapi.Port) bool { return port.URL == p.member.PeerURL }
+	isPeerPort := func(port hostapi.Port) bool { return port.URL == d.member.PeerURL }
 	view.IsListening = view.IsListening || slices.ContainsFunc(use.ports, isPeerPort)
 	for _, process := range use.processes {
 		if sharesMachine && machine.IsEtcd(process.Command) {
@@ -51,7 +51,7 @@ func (p *memberDirs) inspectPeers(ctx context.Context, use placeUse) *etcd.PeerV
 		}
 	}
 
-	if service, keepsOutput := p.service().(loggingService); keepsOutput {
+	if service, keepsOutput := d.service().(loggingService); keepsOutput {
 		view.AddLog(service.presentOutput(ctx))
 	}
 	if err == nil {
@@ -63,15 +63,15 @@ func (p *memberDirs) inspectPeers(ctx context.Context, use placeUse) *etcd.PeerV
 }
 
 // findListenPeer returns etcd's own --listen-peer-urls, or nil if they are unknown. reached is from findListeners.
-func (p *memberDirs) findListenPeer(ctx context.Context, use placeUse, reached *hostapi.Flags) []string {
-	if !p.member.ServiceProperties().HasDockerNetwork {
+func (d *memberDirs) findListenPeer(ctx context.Context, use placeUse, reached *hostapi.Flags) []string {
+	if !d.member.ServiceProperties().HasDockerNetwork {
 		return reached.ListenPeer
 	}
 
 	// The URLs at which a container is reached have the scheme of the configuration, which can be wrong.
-	inside, _ := p.readProcessFlags(ctx, use.processes)
+	inside, _ := d.readProcessFlags(ctx, use.processes)
 	if inside == nil {
-		inside = p.service().forecast(ctx).Flags
+		inside = d.service().forecast(ctx).Flags
 	}
 	if inside == nil {
 		return nil
@@ -80,15 +80,15 @@ func (p *memberDirs) findListenPeer(ctx context.Context, use placeUse, reached *
 }
 
 // readStoredPeers returns a view with the URLs in the member's database, if that can be read.
-func (p *memberDirs) readStoredPeers() *etcd.PeerView {
-	view := &etcd.PeerView{URL: p.member.PeerURL}
-	if p.checkDB(p.unitDir()) != nil {
+func (d *memberDirs) readStoredPeers() *etcd.PeerView {
+	view := &etcd.PeerView{URL: d.member.PeerURL}
+	if d.checkDB(d.unitDir()) != nil {
 		return view
 	}
 
-	voters, _ := readMembers(p.dbPath(p.unitDir()))
+	voters, _ := readMembers(d.dbPath(d.unitDir()))
 	for _, voter := range voters {
-		if voter.Name == p.member.Name {
+		if voter.Name == d.member.Name {
 			view.Stored = voter.PeerURLs
 		} else {
 			view.Links = append(view.Links, etcd.PeerLink{Name: voter.Name, ID: voter.ID, URLs: voter.PeerURLs})
@@ -98,9 +98,9 @@ func (p *memberDirs) readStoredPeers() *etcd.PeerView {
 }
 
 // probeOwnPort reports whether the member's peer port accepts a connection, and then leaves a request unanswered.
-func (p *memberDirs) probeOwnPort(ctx context.Context, flags *hostapi.Flags,
+func (d *memberDirs) probeOwnPort(ctx context.Context, flags *hostapi.Flags,
 	user machine.Account) (isOpen, isSilent bool) {
-	urls := p.localPeerURLs(flags)
+	urls := d.localPeerURLs(flags)
 	if len(urls) == 0 {
 		return false, false
 	}

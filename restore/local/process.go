@@ -42,29 +42,29 @@ func (u placeUse) String() string {
 
 // findUse asks the service, the process table and the ports. It returns an error if the service does not answer,
 // because then it is unknown whether etcd runs.
-func (p *memberDirs) findUse(ctx context.Context) (placeUse, error) {
-	s, err := p.service().status(ctx)
+func (d *memberDirs) findUse(ctx context.Context) (placeUse, error) {
+	s, err := d.service().status(ctx)
 	if err != nil {
 		return placeUse{}, err
 	}
-	return p.findProcesses(ctx, s)
+	return d.findProcesses(ctx, s)
 }
 
 // findProcesses adds what the process table and the ports show to the status of the service.
-func (p *memberDirs) findProcesses(ctx context.Context, s serviceStatus) (u placeUse, err error) {
+func (d *memberDirs) findProcesses(ctx context.Context, s serviceStatus) (u placeUse, err error) {
 	u.serviceStatus = s
-	if pod, ok := p.service().(sharedPod); ok {
+	if pod, ok := d.service().(sharedPod); ok {
 		u.processes = pod.processes()
 		return u, nil
 	}
-	if u.processes, err = p.processes(); err != nil {
-		return u, fmt.Errorf("%s: look for processes: %w", p.member.Name, err)
+	if u.processes, err = d.processes(); err != nil {
+		return u, fmt.Errorf("%s: look for processes: %w", d.member.Name, err)
 	}
 	if s.hasOwnPorts {
 		return u, nil
 	}
-	if u.ports, err = machine.Listening(ctx, u.processes, p.member.PeerURL, p.member.ClientURL); err != nil {
-		return u, fmt.Errorf("%s: look who listens on its ports: %w", p.member.Name, err)
+	if u.ports, err = machine.Listening(ctx, u.processes, d.member.PeerURL, d.member.ClientURL); err != nil {
+		return u, fmt.Errorf("%s: look who listens on its ports: %w", d.member.Name, err)
 	}
 	isOfOther := func(port hostapi.Port) bool {
 		isOwner := func(process hostapi.Process) bool { return process.PID == port.PID }
@@ -74,8 +74,8 @@ func (p *memberDirs) findProcesses(ctx context.Context, s serviceStatus) (u plac
 		return u, nil
 	}
 	// A service manager may have started etcd again since the search for processes, and that one may have ended too.
-	if u.processes, err = p.processes(); err != nil {
-		return u, fmt.Errorf("%s: look for processes: %w", p.member.Name, err)
+	if u.processes, err = d.processes(); err != nil {
+		return u, fmt.Errorf("%s: look for processes: %w", d.member.Name, err)
 	}
 	u.ports = slices.DeleteFunc(u.ports, func(port hostapi.Port) bool {
 		return isOfOther(port) && !machine.IsAlive(port.PID)
@@ -84,15 +84,15 @@ func (p *memberDirs) findProcesses(ctx context.Context, s serviceStatus) (u plac
 }
 
 // readProcessFlags returns the settings of the member's running etcd and its account, or nil.
-func (p *memberDirs) readProcessFlags(ctx context.Context,
+func (d *memberDirs) readProcessFlags(ctx context.Context,
 	running []hostapi.Process) (*hostapi.Flags, machine.Account) {
-	if p.member.ServiceProperties().SharesOnlyVolume { // its processes cannot be seen
+	if d.member.ServiceProperties().SharesOnlyVolume { // its processes cannot be seen
 		return nil, machine.Account{}
 	}
 	for _, found := range running {
-		proc, ok := machine.ReadProcess(found.PID, func(proc machine.Process) bool { return p.isUserOf(ctx, proc) })
+		proc, ok := machine.ReadProcess(found.PID, func(proc machine.Process) bool { return d.isUserOf(ctx, proc) })
 		if ok && machine.IsServerProcess(proc) {
-			return machine.FlagsOfProcess(proc, p.configuredPath), proc.Account
+			return machine.FlagsOfProcess(proc, d.configuredPath), proc.Account
 		}
 	}
 	return nil, machine.Account{}

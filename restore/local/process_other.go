@@ -9,8 +9,8 @@ import (
 // Without /proc a member counts as running by its status command, its ports and etcd's lock on its database.
 
 // processes returns one process without a PID if etcd's lock on the member's database is held.
-func (p *memberDirs) processes() ([]hostapi.Process, error) {
-	unlock, free, err := lockDB(p.dbPath(p.unitDir()))
+func (d *memberDirs) processes() ([]hostapi.Process, error) {
+	unlock, free, err := lockDB(d.dbPath(d.unitDir()))
 	if err != nil {
 		return nil, err
 	}

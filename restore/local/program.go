@@ -16,9 +16,9 @@ import (
 // checkProgram finds a start command that names a missing etcd, or another one than runs, as after an upgrade into a
 // new directory. runs is nil if no etcd runs. Only a command that cannot work is in the way of a restore, because a
 // person may want to restore with another version.
-func (p *memberDirs) checkProgram(ctx context.Context, o machine.Launch, runs *hostapi.Flags,
+func (d *memberDirs) checkProgram(ctx context.Context, o machine.Launch, runs *hostapi.Flags,
 	user machine.Account) []hostapi.Problem {
-	if !p.member.ServiceProperties().IsScripted {
+	if !d.member.ServiceProperties().IsScripted {
 		return nil
 	}
 	runsHere := runs != nil && user.Root == "" // a container has programs of its own
@@ -28,7 +28,7 @@ func (p *memberDirs) checkProgram(ctx context.Context, o machine.Launch, runs *h
 			edit = "write " + runs.Program + " in service.start"
 		}
 	}
-	if missing, isDirect := findMissingProgram(p.member.Service.Start); missing != "" && (isDirect || runsHere) {
+	if missing, isDirect := findMissingProgram(d.member.Service.Start); missing != "" && (isDirect || runsHere) {
 		found := problem(hostapi.ProgramCheck, "the start command names %s, which is missing: %s", missing, edit)
 		found.Warn = !isDirect
 		return []hostapi.Problem{found}
@@ -37,7 +37,7 @@ func (p *memberDirs) checkProgram(ctx context.Context, o machine.Launch, runs *h
 		return nil
 	}
 	// A copy or a wrapper of the program that runs has its version.
-	named := machine.AskVersion(ctx, p.programAccount(o), o.Flags.Program)
+	named := machine.AskVersion(ctx, d.programAccount(o), o.Flags.Program)
 	running := machine.AskVersion(ctx, user, runs.Program)
 	if named == "" || running == "" || named == running {
 		return nil

@@ -20,42 +20,42 @@ import (
 )
 
 // keptDirs returns the directories of database and WAL that the run has kept, wherever they are.
-func (p *memberDirs) keptDirs() (unit, wal string, err error) {
-	units := p.units()
+func (d *memberDirs) keptDirs() (unit, wal string, err error) {
+	units := d.units()
 	unit = units[0].Before
-	if p.apart {
+	if d.apart {
 		return unit, units[1].Before, nil
 	}
-	rel, err := filepath.Rel(p.unitDir(), p.wal)
+	rel, err := filepath.Rel(d.unitDir(), d.wal)
 	return unit, filepath.Join(unit, rel), err
 }
 
 // inspectLog adds to s what the member's database and raft log contain. If the named run has kept the old dirs, it
 // reads those, and otherwise the present ones. s.Log stays nil if there is no old member to read.
-func (p *memberDirs) inspectLog(ctx context.Context, req hostapi.InspectRequest, s *hostapi.State) (err error) {
+func (d *memberDirs) inspectLog(ctx context.Context, req hostapi.InspectRequest, s *hostapi.State) (err error) {
 	// The dirs that a run has installed are never read in the place of the old ones.
-	isKept := p.run != "" && s.Before != ""
-	isInPlace := p.run == "" || s.Place == hostapi.PlaceOld
+	isKept := d.run != "" && s.Before != ""
+	isInPlace := d.run == "" || s.Place == hostapi.PlaceOld
 	if !isKept && !isInPlace {
 		return nil
 	}
 
-	unit, wal := p.unitDir(), p.wal
+	unit, wal := d.unitDir(), d.wal
 	if isKept {
-		unit, wal, err = p.keptDirs()
+		unit, wal, err = d.keptDirs()
 		if err != nil {
-			return fmt.Errorf("%s: %w", p.member.Name, err)
+			return fmt.Errorf("%s: %w", d.member.Name, err)
 		}
-		s.Unsavable = p.findUnreadFile(filepath.Dir(filepath.Dir(p.dbPath(unit))), wal)
+		s.Unsavable = d.findUnreadFile(filepath.Dir(filepath.Dir(d.dbPath(unit))), wal)
 	}
 
-	if p.hasNoData(ctx, unit, wal) {
+	if d.hasNoData(ctx, unit, wal) {
 		return nil
 	}
 
 	// A damaged database can be the reason why etcd keeps crashing, and only the hash reads all of its pages.
 	req.Hash = req.Hash || s.Exits >= hostapi.EndsAgain || s.AwaitsRestart()
-	facts, err := p.gatherDisk(ctx, unit, wal, req)
+	facts, err := d.gatherDisk(ctx, unit, wal, req)
 	if err != nil {
 		return err
 	}
@@ -65,20 +65,20 @@ func (p *memberDirs) inspectLog(ctx context.Context, req hostapi.InspectRequest,
 }
 
 // hasNoData reports whether neither the database nor the log can contain anything that a client has written.
-func (p *memberDirs) hasNoData(ctx context.Context, unit, wal string) bool {
-	_, err := os.Stat(p.dbPath(unit))
+func (d *memberDirs) hasNoData(ctx context.Context, unit, wal string) bool {
+	_, err := os.Stat(d.dbPath(unit))
 	if isMissing(err) {
 		return !mayHaveChanges(ctx, wal)
 	}
-	return p.hasNeverJoined(unit, wal)
+	return d.hasNeverJoined(unit, wal)
 }
 
 // gatherDisk reads the database, and then the raft log. A file that cannot be read is a fact, and no error.
-func (p *memberDirs) gatherDisk(ctx context.Context, unit, wal string, req hostapi.InspectRequest) (diskFacts, error) {
+func (d *memberDirs) gatherDisk(ctx context.Context, unit, wal string, req hostapi.InspectRequest) (diskFacts, error) {
 	written := lastWrite(wal).UTC()
-	db, err := p.gatherDB(ctx, unit, req)
+	db, err := d.gatherDB(ctx, unit, req)
 	if err != nil {
-		return diskFacts{}, fmt.Errorf("%s: %w", p.member.Name, err)
+		return diskFacts{}, fmt.Errorf("%s: %w", d.member.Name, err)
 	}
 
 	f := diskFacts{db: db, written: written}
@@ -86,9 +86,9 @@ func (p *memberDirs) gatherDisk(ctx context.Context, unit, wal string, req hosta
 		return f, nil
 	}
 
-	f.logErr = p.checkLog(unit, wal)
+	f.logErr = d.checkLog(unit, wal)
 	if f.logErr == nil {
-		v2 := p.readV2Store(unit)
+		v2 := d.readV2Store(unit)
 		f.log, f.logErr = v2.ReadLog(ctx, wal)
 		f.v2Keys = v2.Count(time.Now())
 	}
@@ -97,14 +97,14 @@ func (p *memberDirs) gatherDisk(ctx context.Context, unit, wal string, req hosta
 	}
 
 	if judgeDB(db) == dbReadable && f.logErr == nil {
-		f.db.isForeign, _ = dbfile.IsForeign(ctx, p.dbPath(unit), wal, f.log) // the check before a replay names damage
+		f.db.isForeign, _ = dbfile.IsForeign(ctx, d.dbPath(unit), wal, f.log) // the check before a replay names damage
 	}
 
 	// An etcd that was started empty answers no client until it has a quorum. Its log is like that of a restored member,
 	// so only the database tells them apart. Without a change in the log, etcd leaves the pages of the keys alone.
 	isIdle := f.logErr == nil && f.log.Damage == "" && f.log.Change == 0
 	if judgeDB(db) == dbInUse && isIdle {
-		at, err := dbfile.ReadPosition(p.dbPath(unit))
+		at, err := dbfile.ReadPosition(d.dbPath(unit))
 		f.db.isBlankInUse = err == nil && at.Revision == 1
 
 		// If the log was deleted, etcd begins a new one. That looks like an old disk, although the database has it all.
@@ -117,7 +117,7 @@ func (p *memberDirs) gatherDisk(ctx context.Context, unit, wal string, req hosta
 	// Without a log, only the database shows how far the member has come. Such an etcd keeps the file open and answers
 	// no one while it waits for its peers.
 	if judgeDB(db) == dbInUse && f.logErr != nil {
-		if at, err := dbfile.ReadPosition(p.dbPath(unit)); err == nil {
+		if at, err := dbfile.ReadPosition(d.dbPath(unit)); err == nil {
 			f.db.position = &at
 		}
 	}
@@ -125,14 +125,14 @@ func (p *memberDirs) gatherDisk(ctx context.Context, unit, wal string, req hosta
 }
 
 // readV2Store returns the keys of API v2 in the newest raft snapshot that can be read, as etcd does at its start.
-func (p *memberDirs) readV2Store(unit string) dbfile.V2Store {
-	dir := filepath.Dir(p.dbPath(unit))
+func (d *memberDirs) readV2Store(unit string) dbfile.V2Store {
+	dir := filepath.Dir(d.dbPath(unit))
 	entries, _ := os.ReadDir(dir) // the reader of the database reports that
 	for _, e := range slices.Backward(entries) {
 		if filepath.Ext(e.Name()) != ".snap" || !e.Type().IsRegular() {
 			continue
 		}
-		if f, err := machine.OpenBelow(p.topOf(unit), filepath.Join(dir, e.Name())); err == nil {
+		if f, err := machine.OpenBelow(d.topOf(unit), filepath.Join(dir, e.Name())); err == nil {
 			store, err := dbfile.ReadV2Store(f)
 			if f.Close(); err == nil {
 				return store
@@ -149,8 +149,8 @@ func isLogBefore(ctx context.Context, wal string, index uint64) bool {
 }
 
 // gatherDB reads the database. It returns an error only if it is unknown whether the file exists.
-func (p *memberDirs) gatherDB(ctx context.Context, unit string, req hostapi.InspectRequest) (dbFacts, error) {
-	path := p.dbPath(unit)
+func (d *memberDirs) gatherDB(ctx context.Context, unit string, req hostapi.InspectRequest) (dbFacts, error) {
+	path := d.dbPath(unit)
 	info, err := os.Stat(path)
 	if isMissing(err) {
 		return dbFacts{isMissing: true}, nil
@@ -159,7 +159,7 @@ func (p *memberDirs) gatherDB(ctx context.Context, unit string, req hostapi.Insp
 		return dbFacts{}, err
 	}
 
-	db := dbFacts{bytes: info.Size(), openErr: p.checkDB(unit)}
+	db := dbFacts{bytes: info.Size(), openErr: d.checkDB(unit)}
 	if db.openErr != nil {
 		return db, nil
 	}
@@ -174,9 +174,9 @@ func (p *memberDirs) gatherDB(ctx context.Context, unit string, req hostapi.Insp
 }
 
 // hasNeverJoined reports whether etcd has left only a blank database, which is no damaged member.
-func (p *memberDirs) hasNeverJoined(unit, wal string) bool {
+func (d *memberDirs) hasNeverJoined(unit, wal string) bool {
 	_, err := os.Lstat(wal)
-	return isMissing(err) && p.checkDB(unit) == nil && dbfile.IsBlank(p.dbPath(unit))
+	return isMissing(err) && d.checkDB(unit) == nil && dbfile.IsBlank(d.dbPath(unit))
 }
 
 // The files of etcd that are read, or have no data of their own: below its directory member, and in that of the log.
@@ -188,19 +188,19 @@ var (
 
 // findUnreadFile describes a file in the kept dirs that would be removed without being read, such as a copy of the
 // database, or a log that etcd has set aside as broken. It returns "" if there is none.
-func (p *memberDirs) findUnreadFile(member, wal string) (found string) {
+func (d *memberDirs) findUnreadFile(member, wal string) (found string) {
 	matches := func(files *regexp.Regexp, dir, path string) bool {
 		name, ok := strings.CutPrefix(path, dir+string(filepath.Separator))
 		return ok && files.MatchString(filepath.ToSlash(name))
 	}
-	for _, u := range p.units() {
+	for _, u := range d.units() {
 		_ = filepath.WalkDir(u.Before, func(path string, e fs.DirEntry, err error) error { // it sets found instead
 			switch {
 			case isMissing(err):
 			case err != nil:
 				found = err.Error()
 			case !e.Type().IsRegular(), matches(memberFiles, member, path), matches(logFiles, wal, path):
-			case p.member.ServiceProperties().SharesOnlyVolume && (e.Name() == idFile || e.Name() == joinFile):
+			case d.member.ServiceProperties().SharesOnlyVolume && (e.Name() == idFile || e.Name() == joinFile):
 			case disk.IsSameFile(path, u.Live+strings.TrimPrefix(path, u.Before)): // see linkOtherFiles
 			default:
 				found = path + ", which is neither etcd's database nor its log: move it away"
@@ -249,29 +249,29 @@ func readPosition(path string) (*dbfile.Position, error) {
 }
 
 // fetchLog writes the entries above an index of one of the member's raft logs.
-func (p *memberDirs) fetchLog(ctx context.Context, req hostapi.FetchRequest, w io.Writer) (err error) {
-	unit, wal := p.unitDir(), p.wal
+func (d *memberDirs) fetchLog(ctx context.Context, req hostapi.FetchRequest, w io.Writer) (err error) {
+	unit, wal := d.unitDir(), d.wal
 	if req.Before != "" {
-		unit, wal, err = p.keptDirs()
+		unit, wal, err = d.keptDirs()
 	}
 	if err == nil {
-		err = p.checkLog(unit, wal)
+		err = d.checkLog(unit, wal)
 	}
 	if err == nil {
 		err = dbfile.CopyLog(ctx, wal, req.After, w)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", p.member.Name, err)
+		return fmt.Errorf("%s: %w", d.member.Name, err)
 	}
 	return nil
 }
 
 // mayHaveJoined reports whether the database may be that of a member. An etcd that was started on a lost disk, and has
 // ended because the others know it, leaves a database without members, and no log.
-func (p *memberDirs) mayHaveJoined() bool {
-	if p.checkDB(p.unitDir()) != nil {
+func (d *memberDirs) mayHaveJoined() bool {
+	if d.checkDB(d.unitDir()) != nil {
 		return true
 	}
-	members, err := dbfile.ReadMembers(p.dbPath(p.unitDir()))
+	members, err := dbfile.ReadMembers(d.dbPath(d.unitDir()))
 	return err != nil || len(members) > 0
 }

@@ -14,7 +14,7 @@ import (
 
 // partialDB returns the path of the database while it arrives from another machine. It is next to the staged dir, so
 // that it can be moved instead of copied.
-func (p *memberDirs) partialDB() string { return p.units()[0].Staged + ".db" }
+func (d *memberDirs) partialDB() string { return d.units()[0].Staged + ".db" }
 
 // receive completes the partial file. After an interruption it keeps what has arrived. It removes the file if it is not
 // the announced database.

@@ -62,40 +62,40 @@ type serviceStatus struct {
 }
 
 // service returns the member's service.
-func (p *memberDirs) service() service {
-	if p.child != nil {
-		return child{p, p.child}
+func (d *memberDirs) service() service {
+	if d.child != nil {
+		return child{d, d.child}
 	}
 
-	s := p.member.Service
+	s := d.member.Service
 	switch s.Kind() {
 	case hostapi.ServiceStatefulSet:
-		return sharedPod{p, s.Pod}
+		return sharedPod{d, s.Pod}
 	case hostapi.ServiceSystemd:
-		return systemd{p, machine.UnitName(s.Systemd)}
+		return systemd{d, machine.UnitName(s.Systemd)}
 	case hostapi.ServiceStaticPod:
-		return staticPod{p, filepath.Clean(s.StaticPod)}
+		return staticPod{d, filepath.Clean(s.StaticPod)}
 	case hostapi.ServiceDocker:
-		return dockerContainer{p, s.Docker}
+		return dockerContainer{d, s.Docker}
 	}
 	if s.Start != "" && s.Stop == "" {
-		return startOnly{commands{p}}
+		return startOnly{commands{d}}
 	}
-	return commands{p}
+	return commands{d}
 }
 
 // configuredPath returns the configured path of a directory in etcd's settings, if it is the same one seen through a
 // link, or from a container whose file system is at root.
-func (p *memberDirs) configuredPath(root, dir string) string {
+func (d *memberDirs) configuredPath(root, dir string) string {
 	if dir == "" {
 		return ""
 	}
-	for _, mine := range []string{p.member.DataDir, p.member.WALDir} {
+	for _, mine := range []string{d.member.DataDir, d.member.WALDir} {
 		if mine == "" || mine == dir {
 			continue
 		}
-		if real, err := resolveLinks(dir); root == "" && err == nil && (real == p.data || p.apart && real == p.wal) {
-			if (real == p.data) == (mine == p.member.DataDir) {
+		if real, err := resolveLinks(dir); root == "" && err == nil && (real == d.data || d.apart && real == d.wal) {
+			if (real == d.data) == (mine == d.member.DataDir) {
 				return mine
 			}
 		}

@@ -284,8 +284,8 @@ func (d dockerContainer) forecast(ctx context.Context) (o machine.Launch) {
 	return o
 }
 
-func (p *memberDirs) isInhibited() bool {
-	by, err := p.readInhibition()
+func (d *memberDirs) isInhibited() bool {
+	by, err := d.readInhibition()
 	return by != "" || err != nil
 }
 

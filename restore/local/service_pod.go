@@ -56,27 +56,27 @@ func (p sharedPod) apply(_ context.Context, a hostapi.Action) error {
 }
 
 // updateScriptFiles makes the files of start scripts describe a new member. keepsID also creates a missing idFile.
-func (p *memberDirs) updateScriptFiles(keepsID bool) error {
-	if j, err := p.ownJournal(); err != nil || j.Here.StartBegun.IsZero() {
+func (d *memberDirs) updateScriptFiles(keepsID bool) error {
+	if j, err := d.ownJournal(); err != nil || j.Here.StartBegun.IsZero() {
 		return err
 	}
-	for _, path := range []string{filepath.Join(filepath.Dir(p.data), removalFile), filepath.Join(p.data, joinFile)} {
+	for _, path := range []string{filepath.Join(filepath.Dir(d.data), removalFile), filepath.Join(d.data, joinFile)} {
 		if _, err := os.Lstat(path); err == nil {
 			if err := os.Remove(path); err != nil {
-				return fmt.Errorf("%s: %w", p.member.Name, err)
+				return fmt.Errorf("%s: %w", d.member.Name, err)
 			}
 			if err := disk.Sync(filepath.Dir(path)); err != nil {
 				return err
 			}
 		}
 	}
-	path := filepath.Join(p.data, idFile)
+	path := filepath.Join(d.data, idFile)
 	if _, err := os.Stat(path); isMissing(err) && !keepsID {
 		return nil
 	}
-	_, id, err := dbfile.ReadLogIDs(p.wal)
+	_, id, err := dbfile.ReadLogIDs(d.wal)
 	if err != nil {
-		return fmt.Errorf("%s: read its id: %w", p.member.Name, err)
+		return fmt.Errorf("%s: read its id: %w", d.member.Name, err)
 	}
 	return disk.Replace(path, []byte(strconv.FormatUint(id, 16)+"\n"), nil)
 }

@@ -90,8 +90,8 @@ func (s startOnly) findServers() ([]int, error) {
 }
 
 // findOutputFile returns [hostapi.State].OutputFile.
-func (p *memberDirs) findOutputFile(running []hostapi.Process) (path string) {
-	if _, isStartOnly := p.service().(startOnly); !isStartOnly || len(running) != 1 {
+func (d *memberDirs) findOutputFile(running []hostapi.Process) (path string) {
+	if _, isStartOnly := d.service().(startOnly); !isStartOnly || len(running) != 1 {
 		return ""
 	}
 

@@ -25,8 +25,8 @@ const (
 	kubeletNotice = time.Second
 	// etcdGrace is how long etcd may take to shut down. It is the default of Kubernetes.
 	etcdGrace = 30 * time.Second
-	// startPatience is how long the kubelet may take to start a pod. Its shortest back-off is 10 s.
-	startPatience = 5 * time.Second
+	// podStartTimeout is how long the kubelet may take to start a pod. Its shortest back-off is 10 s.
+	podStartTimeout = 5 * time.Second
 	// podLogs has a file NAMESPACE_POD-NODE_UID/CONTAINER/RESTARTS.log for the last runs of each container.
 	podLogs = "/var/log/pods"
 )
@@ -34,7 +34,7 @@ const (
 // awaitEnd ends the pods whose manifests are held, and waits for that. The kubelet alone is not enough: it stops no pod
 // until it has reached an API server once, and it waits 30 s for an API server that hangs without its etcd.
 func (s staticPod) awaitEnd(ctx context.Context) error {
-	patience := max(podTimeout, s.member.Service.Timeout)
+	limit := max(podTimeout, s.member.Service.Timeout)
 	sent := map[int]syscall.Signal{}
 	for begun := time.Now(); ; {
 		u, err := s.findProcesses(ctx, serviceStatus{})
@@ -53,9 +53,9 @@ func (s staticPod) awaitEnd(ctx context.Context) error {
 		switch {
 		case u.stopped():
 			return nil
-		case waited > patience:
+		case waited > limit:
 			return s.hostError(hostapi.HostRunning, "end that process, and run the same command again",
-				"%s after its manifest was moved away: %s", patience, u)
+				"%s after its manifest was moved away: %s", limit, u)
 		}
 		for _, p := range u.processes {
 			if signal := s.stopSignal(p, pods, waited); signal != 0 && signal != sent[p.PID] {
@@ -150,7 +150,7 @@ func (s staticPod) hurryKubelet(ctx context.Context, logs string, pods []machine
 		if len(waiting) == 0 || err != nil {
 			return err
 		}
-		if slices.ContainsFunc(waiting, hasCrashed) || time.Since(begun) >= startPatience {
+		if slices.ContainsFunc(waiting, hasCrashed) || time.Since(begun) >= podStartTimeout {
 			s.controlKubelet(ctx, "restart")
 			return context.Cause(ctx)
 		}

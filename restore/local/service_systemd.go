@@ -43,8 +43,8 @@ const (
 )
 
 // manager returns the client of systemd for the member's service.
-func (p *memberDirs) manager() machine.Systemctl {
-	return machine.Systemctl{Member: p.member.Name, Timeout: p.timeout()}
+func (d *memberDirs) manager() machine.Systemctl {
+	return machine.Systemctl{Member: d.member.Name, Timeout: d.timeout()}
 }
 
 // show returns properties of the member's unit.
@@ -255,7 +255,7 @@ func (s systemd) start(ctx context.Context) error {
 	if _, err := s.manager().Run(ctx, "start", "--no-block", "--", s.unit); err != nil {
 		return err
 	}
-	begun, patience := time.Now(), s.readyTimeout()
+	begun, limit := time.Now(), s.readyTimeout()
 	for {
 		p, err := s.show(ctx, "ActiveState", "SubState", "Result", "Job", "MainPID", "NRestarts", "ConditionResult",
 			"AssertResult", "ExecMainStatus")
@@ -269,7 +269,7 @@ func (s systemd) start(ctx context.Context) error {
 			return nil
 		case state == "activating" && s.run == "" && (p.Get("MainPID") != "0" || p.IsRestarting()):
 			return nil
-		case state == "activating" && p.Get("MainPID") != "0" && !p.IsRestarting() && took > patience:
+		case state == "activating" && p.Get("MainPID") != "0" && !p.IsRestarting() && took > limit:
 			return nil
 		case p.IsRestarting() && countExits(p) >= hostapi.EndsAgain:
 			return s.startError(ctx, fmt.Sprintf("it has ended %d times (%s), exit code %s", countExits(p),

@@ -39,7 +39,7 @@ func newUnit(t *testing.T, name string) systemd {
 }
 
 // at is the place's unit.
-func (p *memberDirs) at(unit string) systemd { return systemd{p, machine.UnitName(unit)} }
+func (d *memberDirs) at(unit string) systemd { return systemd{d, machine.UnitName(unit)} }
 
 // Only a unit that systemd itself calls inactive or failed is down: one that waits to be restarted is not.
 func TestUnitStates(t *testing.T) {

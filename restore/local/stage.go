@@ -67,51 +67,51 @@ func (h *Host) stage(ctx context.Context, p *memberDirs, req hostapi.StageReques
 }
 
 // buildUnits builds the staged units and records them in here.
-func (p *memberDirs) buildUnits(ctx context.Context, req hostapi.StageRequest, db io.Reader, here *hostapi.Here) error {
-	if d, ok := p.service().(dirMaker); ok {
-		if err := d.makeDataDir(ctx); err != nil {
+func (d *memberDirs) buildUnits(ctx context.Context, req hostapi.StageRequest, db io.Reader, here *hostapi.Here) error {
+	if maker, ok := d.service().(dirMaker); ok {
+		if err := maker.makeDataDir(ctx); err != nil {
 			return err
 		}
 	}
-	units := p.units()
+	units := d.units()
 	data := units[0].Staged + ".part" // a whole data dir, of which the unit may be the inner part
 	unit := data
-	if p.inner {
+	if d.inner {
 		unit = filepath.Join(data, "member")
 	}
-	dir := dbfile.MemberDir{DataDir: data, Name: p.member.Name, PeerURLs: req.InitialCluster[p.member.Name],
+	dir := dbfile.MemberDir{DataDir: data, Name: d.member.Name, PeerURLs: req.InitialCluster[d.member.Name],
 		InitialCluster: initialCluster(req.InitialCluster), Token: req.Token}
 	switch {
-	case p.apart:
+	case d.apart:
 		dir.WALDir = units[1].Staged + ".part"
-	case p.wal != filepath.Join(p.data, "member", "wal"):
-		rel, err := filepath.Rel(p.unitDir(), p.wal)
+	case d.wal != filepath.Join(d.data, "member", "wal"):
+		rel, err := filepath.Rel(d.unitDir(), d.wal)
 		if err != nil {
 			return err
 		}
 		dir.WALDir = filepath.Join(unit, rel)
 	}
-	if err := p.writeDatabase(ctx, dir, db, req); err != nil {
+	if err := d.writeDatabase(ctx, dir, db, req); err != nil {
 		return err
 	}
 	built := []string{unit}
-	if p.apart {
+	if d.apart {
 		built = append(built, dir.WALDir)
 	}
 	for i, b := range built {
-		if err := p.copyOwner(ctx, b, units[i].Live); err != nil {
+		if err := d.copyOwner(ctx, b, units[i].Live); err != nil {
 			return err
 		}
 		if err := rename(b, units[i].Staged); err != nil {
 			return err
 		}
 	}
-	if p.inner {
+	if d.inner {
 		if err := os.RemoveAll(data); err != nil {
 			return err
 		}
 	}
-	return p.recordStaged(req, units, here)
+	return d.recordStaged(req, units, here)
 }
 
 // buildJoining builds the data dir of a member that a running cluster has added.
@@ -128,7 +128,7 @@ func buildJoining(dir dbfile.MemberDir, who hostapi.Join) error {
 
 // writeDatabase builds the data dir and makes sure that its database is the announced one. The kernel copies a local
 // file, of which only the size is compared.
-func (p *memberDirs) writeDatabase(ctx context.Context, dir dbfile.MemberDir, db io.Reader,
+func (d *memberDirs) writeDatabase(ctx context.Context, dir dbfile.MemberDir, db io.Reader,
 	req hostapi.StageRequest) error {
 	if req.Join != nil {
 		return buildJoining(dir, *req.Join)
@@ -140,17 +140,17 @@ func (p *memberDirs) writeDatabase(ctx context.Context, dir dbfile.MemberDir, db
 			return fmt.Errorf("the database has %d bytes, not %d", info.Size(), req.Size)
 		}
 		if req.Take {
-			if moved, err := p.moveDatabase(dir, f.Name()); moved || err != nil {
+			if moved, err := d.moveDatabase(dir, f.Name()); moved || err != nil {
 				return err
 			}
 		}
 		return dbfile.Stage(ctx, dir, f)
 	}
 	if t, ok := db.(hostapi.Transfer); ok {
-		if err := receive(ctx, p.partialDB(), t, req); err != nil {
+		if err := receive(ctx, d.partialDB(), t, req); err != nil {
 			return err
 		}
-		return dbfile.StageMoved(dir, p.partialDB())
+		return dbfile.StageMoved(dir, d.partialDB())
 	}
 	sum := hostapi.NewChecksum()
 	count := &counter{r: io.TeeReader(db, sum)}
@@ -165,22 +165,22 @@ func (p *memberDirs) writeDatabase(ctx context.Context, dir dbfile.MemberDir, db
 }
 
 // moveDatabase builds the data dir around the database at path, unless that is on another file system.
-func (p *memberDirs) moveDatabase(dir dbfile.MemberDir, path string) (moved bool, err error) {
-	err = os.Rename(path, p.partialDB())
+func (d *memberDirs) moveDatabase(dir dbfile.MemberDir, path string) (moved bool, err error) {
+	err = os.Rename(path, d.partialDB())
 	if errors.Is(err, syscall.EXDEV) {
 		return false, nil
 	}
 	if err != nil {
 		return false, err
 	}
-	if err := dbfile.StageMoved(dir, p.partialDB()); err != nil {
+	if err := dbfile.StageMoved(dir, d.partialDB()); err != nil {
 		return false, err
 	}
 	return true, disk.CopySELinuxLabel(dir.DataDir, dir.DataDir) // not that of where the file was
 }
 
 // recordStaged records the staged units.
-func (p *memberDirs) recordStaged(req hostapi.StageRequest, units []hostapi.Unit, here *hostapi.Here) error {
+func (d *memberDirs) recordStaged(req hostapi.StageRequest, units []hostapi.Unit, here *hostapi.Here) error {
 	var roots []string
 	for i := range units {
 		id, err := identify(units[i].Staged)
@@ -200,7 +200,7 @@ func (p *memberDirs) recordStaged(req hostapi.StageRequest, units []hostapi.Unit
 	here.Units = units
 	here.Staged = &hostapi.Staged{Checksum: req.Checksum, Boot: machine.BootID(), Files: files}
 	if req.Join == nil {
-		if here.Staged.DB, err = filepath.Rel(units[0].Staged, p.dbPath(units[0].Staged)); err != nil {
+		if here.Staged.DB, err = filepath.Rel(units[0].Staged, d.dbPath(units[0].Staged)); err != nil {
 			return err
 		}
 	}
@@ -209,7 +209,7 @@ func (p *memberDirs) recordStaged(req hostapi.StageRequest, units []hostapi.Unit
 
 // copyOwner gives a staged unit the owner, the SELinux label and the mode of the directory that it will replace. If
 // there is none, the owner is the user of the service, else that of the parent directory: etcd must be able to open it.
-func (p *memberDirs) copyOwner(ctx context.Context, staged, live string) error {
+func (d *memberDirs) copyOwner(ctx context.Context, staged, live string) error {
 	info, err := os.Stat(live)
 	mode, exists := fs.FileMode(0o700), err == nil
 	var of *machine.Owner
@@ -217,7 +217,7 @@ func (p *memberDirs) copyOwner(ctx context.Context, staged, live string) error {
 	case err == nil:
 		mode = info.Mode().Perm()
 	case isMissing(err):
-		if of = p.service().forecast(ctx).Owner; of != nil {
+		if of = d.service().forecast(ctx).Owner; of != nil {
 			break
 		}
 		if info, err = os.Stat(filepath.Dir(live)); err != nil {
@@ -232,7 +232,7 @@ func (p *memberDirs) copyOwner(ctx context.Context, staged, live string) error {
 	}
 	mayKeep := guessed || of.UID == os.Geteuid() // only root can give files away
 	if of.UID != os.Geteuid() || of.GID != os.Getegid() {
-		err := filepath.WalkDir(staged, func(path string, d fs.DirEntry, err error) error {
+		err := filepath.WalkDir(staged, func(path string, entry fs.DirEntry, err error) error {
 			if err != nil {
 				return err
 			}
@@ -255,41 +255,41 @@ func (p *memberDirs) copyOwner(ctx context.Context, staged, live string) error {
 }
 
 // discard removes what the run has staged here, except what was exchanged.
-func (p *memberDirs) discard() error {
-	j, err := p.ownJournal()
+func (d *memberDirs) discard() error {
+	j, err := d.ownJournal()
 	if err != nil {
 		return err
 	}
 	if where, detail, err := judgePlace(j.Here); err != nil {
 		return err
 	} else if where != hostapi.PlaceOld {
-		return p.hostError(hostapi.HostChanged, "", "discard what is staged: the place is %s; %s", where, detail)
+		return d.hostError(hostapi.HostChanged, "", "discard what is staged: the place is %s; %s", where, detail)
 	}
 	j.Here.Staged = nil
-	if err := p.writeJournal(j); err != nil {
+	if err := d.writeJournal(j); err != nil {
 		return err
 	}
-	if err := os.Remove(p.partialDB()); err != nil && !isMissing(err) {
-		return fmt.Errorf("%s: %w", p.member.Name, err)
+	if err := os.Remove(d.partialDB()); err != nil && !isMissing(err) {
+		return fmt.Errorf("%s: %w", d.member.Name, err)
 	}
-	return p.discardUnits(j.Here)
+	return d.discardUnits(j.Here)
 }
 
 // discardUnits removes staged and incomplete dirs, never an old dir with a staged name.
-func (p *memberDirs) discardUnits(here hostapi.Here) error {
-	for i, u := range p.units() {
+func (d *memberDirs) discardUnits(here hostapi.Here) error {
+	for i, u := range d.units() {
 		id, err := identify(u.Staged)
 		if err != nil {
-			return fmt.Errorf("%s: %w", p.member.Name, err)
+			return fmt.Errorf("%s: %w", d.member.Name, err)
 		}
 		if id != "" && i < len(here.Units) && id == here.Units[i].Old {
-			return p.hostError(hostapi.HostChanged, "", "%s is the directory that was there before the run; it is "+
+			return d.hostError(hostapi.HostChanged, "", "%s is the directory that was there before the run; it is "+
 				"not removed",
 				u.Staged)
 		}
 		for _, path := range []string{u.Staged, u.Staged + ".part"} {
 			if err := os.RemoveAll(path); err != nil {
-				return fmt.Errorf("%s: remove %s: %w", p.member.Name, path, err)
+				return fmt.Errorf("%s: remove %s: %w", d.member.Name, path, err)
 			}
 		}
 	}

@@ -13,22 +13,22 @@ import (
 )
 
 // inspectTurn returns how far the member is from letting the next one start.
-func (p *memberDirs) inspectTurn(ctx context.Context) etcd.TurnStage {
-	if p.child != nil {
+func (d *memberDirs) inspectTurn(ctx context.Context) etcd.TurnStage {
+	if d.child != nil {
 		return etcd.TurnDone
 	}
-	running, err := p.processes()
+	running, err := d.processes()
 	if err != nil {
 		return etcd.TurnDone
 	}
 	if len(running) == 0 {
-		if lacksCorruptCheck(p.service().forecast(ctx).Flags) {
+		if lacksCorruptCheck(d.service().forecast(ctx).Flags) {
 			return etcd.TurnDone
 		}
 		return etcd.TurnStopped
 	}
-	flags, user, err := p.findListeners(ctx, running)
-	if err != nil || lacksCorruptCheck(flags) || !p.keepsPeersWaiting(ctx, flags, user) {
+	flags, user, err := d.findListeners(ctx, running)
+	if err != nil || lacksCorruptCheck(flags) || !d.keepsPeersWaiting(ctx, flags, user) {
 		return etcd.TurnDone
 	}
 	return etcd.TurnLoading
@@ -38,8 +38,8 @@ func (p *memberDirs) inspectTurn(ctx context.Context) etcd.TurnStage {
 func lacksCorruptCheck(f *hostapi.Flags) bool { return f != nil && f.Complete && !f.CorruptCheck }
 
 // keepsPeersWaiting reports whether the peer port is closed, or accepts a request without an answer.
-func (p *memberDirs) keepsPeersWaiting(ctx context.Context, flags *hostapi.Flags, user machine.Account) bool {
-	return slices.ContainsFunc(p.localPeerURLs(flags), func(u string) bool {
+func (d *memberDirs) keepsPeersWaiting(ctx context.Context, flags *hostapi.Flags, user machine.Account) bool {
+	return slices.ContainsFunc(d.localPeerURLs(flags), func(u string) bool {
 		err := askAsPeer(ctx, u, flags, user)
 		return errors.Is(err, syscall.ECONNREFUSED) || os.IsTimeout(err)
 	})

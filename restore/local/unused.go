@@ -13,17 +13,17 @@ import (
 // This file finds writes in the configured data dir that etcd has left behind for another directory.
 
 // checkUnusedData finds them after a change of etcd's settings. The forecast of a container has its own check.
-func (p *memberDirs) checkUnusedData(ctx context.Context, s *hostapi.State) []hostapi.Problem {
+func (d *memberDirs) checkUnusedData(ctx context.Context, s *hostapi.State) []hostapi.Problem {
 	now := hostapi.Flags{DataDir: s.OtherDir}
 	if s.Flags != nil && s.Flags.DataDir != "" && (s.OtherDir == "" || disk.IsSameFile(s.OtherDir, s.Flags.DataDir)) {
 		now = *s.Flags
 	}
-	isUsed := now.DataDir == "" || disk.IsSameFile(now.DataDir, p.data) || len(s.Running) > 0
-	if p.member.ServiceProperties().HasDockerVolume || isUsed || !p.hasWritesBesides(ctx, &now) {
+	isUsed := now.DataDir == "" || disk.IsSameFile(now.DataDir, d.data) || len(s.Running) > 0
+	if d.member.ServiceProperties().HasDockerVolume || isUsed || !d.hasWritesBesides(ctx, &now) {
 		return nil
 	}
 	return []hostapi.Problem{problem(decide.UnusedDataCheck, "etcd no longer uses %s, and the last writes in that "+
-		"directory were not found in its new data dir %s", p.data, now.DataDir)}
+		"directory were not found in its new data dir %s", d.data, now.DataDir)}
 }
 
 // describeUnusedData finds them after a change of the container's mounts, or returns "". now are the container's
@@ -45,15 +45,15 @@ func (d dockerContainer) describeUnusedData(ctx context.Context, volumes docker.
 
 // hasWritesBesides reports whether the configured data dir has a write that the directories in now lack. A complete
 // copy continues its raft log.
-func (p *memberDirs) hasWritesBesides(ctx context.Context, now *hostapi.Flags) bool {
-	old := readLogOf(ctx, p.member, 0).Log
+func (d *memberDirs) hasWritesBesides(ctx context.Context, now *hostapi.Flags) bool {
+	old := readLogOf(ctx, d.member, 0).Log
 	if old == nil || old.Change == 0 {
 		return false
 	}
 	if now.DataDir == "" {
 		return true
 	}
-	moved := p.member
+	moved := d.member
 	moved.DataDir, moved.WALDir = now.DataDir, now.WALDir
 	s := readLogOf(ctx, moved, old.Change)
 	if s.EntrySum != nil {

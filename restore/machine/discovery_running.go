@@ -18,8 +18,6 @@ import (
 	"github.com/requorum/requorum/restore/hostapi"
 )
 
-// The code in discovery*.go finds the etcd servers of this machine, and the services that run them. It only reads.
-
 // A Server is an etcd of this machine. It has the fields of local.Server, which documents them, so that Go can convert
 // one to the other.
 type Server struct {

@@ -41,13 +41,13 @@ func LaunchOfCommand(start, dataDir string, nameDir DirNamer) Launch {
 
 // refuseForcedCluster adds a problem if some settings are unknown, and a text that may become one has
 // force-new-cluster. origin is [SettingsOrigin].From; where describes it in a sentence.
-func (o *Launch) refuseForcedCluster(texts []string, origin, where string) {
-	isAllKnown := o.Flags != nil && o.Flags.Complete
+func (l *Launch) refuseForcedCluster(texts []string, origin, where string) {
+	isAllKnown := l.Flags != nil && l.Flags.Complete
 	if isAllKnown || !slices.ContainsFunc(texts, forcesNewCluster.MatchString) {
 		return
 	}
 
-	o.Problems = append(o.Problems, hostapi.Problem{Check: hostapi.FlagsCheck, Origin: origin,
+	l.Problems = append(l.Problems, hostapi.Problem{Check: hostapi.FlagsCheck, Origin: origin,
 		Detail: "force-new-cluster is in " + where + ", or in a file that it reads: the member would " +
 			"leave the others behind at its start; remove it"})
 }

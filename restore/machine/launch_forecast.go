@@ -28,26 +28,26 @@ type Launch struct {
 }
 
 // AddProblem adds a reason why etcd would not start, or could not be restored.
-func (o *Launch) AddProblem(check message.Code, format string, args ...any) {
-	o.Problems = append(o.Problems, hostapi.Problem{Check: check, Detail: fmt.Sprintf(format, args...)})
+func (l *Launch) AddProblem(check message.Code, format string, args ...any) {
+	l.Problems = append(l.Problems, hostapi.Problem{Check: check, Detail: fmt.Sprintf(format, args...)})
 }
 
 // AddWarning adds a problem that is not in the way of a restore.
-func (o *Launch) AddWarning(check message.Code, format string, args ...any) {
-	o.Problems = append(o.Problems, hostapi.Problem{Check: check, Detail: fmt.Sprintf(format, args...), Warn: true})
+func (l *Launch) AddWarning(check message.Code, format string, args ...any) {
+	l.Problems = append(l.Problems, hostapi.Problem{Check: check, Detail: fmt.Sprintf(format, args...), Warn: true})
 }
 
 // addCommand adds the settings of the command line that would start etcd, and why it would not start.
-func (o *Launch) addCommand(args, env []string, from SettingsOrigin, nameDir DirNamer) {
+func (l *Launch) addCommand(args, env []string, from SettingsOrigin, nameDir DirNamer) {
 	set, err := etcd.ParseFlags(args, env)
 	if from.Shell {
 		maps.DeleteFunc(set, func(_, value string) bool { return etcd.IsUnexpanded(value) })
 	}
 
 	var fileErr error
-	o.Flags, fileErr = FlagsOf(set, from, nameDir)
+	l.Flags, fileErr = FlagsOf(set, from, nameDir)
 	if from.Complete && err == nil {
-		o.args, o.wrapped = args, from.Prepared
+		l.args, l.wrapped = args, from.Prepared
 	}
 
 	// Settings that are not seen may repair any error, and an earlier command may write the config file.
@@ -55,16 +55,16 @@ func (o *Launch) addCommand(args, env []string, from SettingsOrigin, nameDir Dir
 	mayStart := !from.Complete || mayGetFile
 	err = errors.Join(err, fileErr)
 	if err != nil {
-		o.Problems = append(o.Problems, hostapi.Problem{Check: hostapi.FlagsCheck, Warn: mayStart, Origin: from.From,
+		l.Problems = append(l.Problems, hostapi.Problem{Check: hostapi.FlagsCheck, Warn: mayStart, Origin: from.From,
 			Detail: "etcd would not start by " + from.From + ": " + strings.ReplaceAll(err.Error(), "\n", "; ")})
 	}
 }
 
 // FindFileWith returns the file of the service that has the first of these flags or variables that any has, or "".
-func (o Launch) FindFileWith(flags ...string) string {
+func (l Launch) FindFileWith(flags ...string) string {
 	for _, flag := range flags {
 		written := regexp.MustCompile(`(?m)^\s*([^#;\s].*[\s"'=])?` + regexp.QuoteMeta(flag) + `([\s"'=\\]|$)`)
-		for _, file := range slices.Backward(o.files) {
+		for _, file := range slices.Backward(l.files) {
 			if data, err := disk.ReadFile(file); err == nil && written.Match(data) {
 				return file
 			}

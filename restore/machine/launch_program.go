@@ -65,8 +65,8 @@ func AskVersion(ctx context.Context, as Account, program string) string {
 
 // AskFlags lets a program that has told its version parse its arguments, because only it knows which flags it has.
 // With --version, etcd ends before it does anything else.
-func (o Launch) AskFlags(ctx context.Context, as Account) []hostapi.Problem {
-	program, args := o.Flags.Program, o.args
+func (l Launch) AskFlags(ctx context.Context, as Account) []hostapi.Problem {
+	program, args := l.Flags.Program, l.args
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	refuses := func(args []string) bool {
@@ -86,12 +86,12 @@ func (o Launch) AskFlags(ctx context.Context, as Account) []hostapi.Problem {
 		}
 	}
 
-	found := hostapi.Problem{Check: hostapi.FlagsCheck, Warn: o.wrapped,
+	found := hostapi.Problem{Check: hostapi.FlagsCheck, Warn: l.wrapped,
 		Detail: fmt.Sprintf("%s would not start: it does not know %s, or its value", program, flag)}
-	file := o.FindFileWith(flag)
+	file := l.FindFileWith(flag)
 	if file != "" {
-		found.Detail += "; " + o.Flags.From + " has it from " + file
-		found.Origin = o.Flags.From
+		found.Detail += "; " + l.Flags.From + " has it from " + file
+		found.Origin = l.Flags.From
 	}
 	return []hostapi.Problem{found}
 }

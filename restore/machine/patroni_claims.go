@@ -14,9 +14,6 @@ import (
 	"github.com/requorum/requorum/internal/process"
 )
 
-// The code in patroni*.go finds the Patroni nodes of this machine, and reads their data dirs. It needs neither etcd nor
-// a running Patroni.
-
 // FindPatroniNodes returns the nodes that run, and those that are configured in places. These are files or directories
 // that only root can write. A node whose user root has not chosen has a Problem instead of settings.
 func FindPatroniNodes(ctx context.Context, places []string) ([]agents.PatroniNode, error) {

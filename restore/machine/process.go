@@ -5,12 +5,6 @@ import (
 	"regexp"
 )
 
-// The code in process*.go finds the processes and listeners of this machine, and acts with the rights of their users.
-//
-// Every user can start a process with any name, arguments and environment. So [ReadProcess] is the only source of a
-// process's settings, and what they name is read and run through the [Account] of the process. SECURITY.md has the
-// rule.
-
 // A Process is what another process shows of itself. Fields that this process may not read are empty.
 type Process struct {
 	Account

@@ -13,8 +13,6 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 )
 
-// The code in static_pod*.go reads the manifests of static pods: that of etcd, and those of a control plane.
-
 // HeldSuffix ends the name of a manifest that a restore has moved away from the kubelet.
 const HeldSuffix = ".held"
 

@@ -32,22 +32,22 @@ type Systemctl struct {
 }
 
 // Run runs systemctl, and returns its standard output.
-func (c Systemctl) Run(ctx context.Context, args ...string) (string, error) {
-	return c.runProgram(ctx, "systemctl", append([]string{"--no-ask-password", "--no-pager"}, args...)...)
+func (s Systemctl) Run(ctx context.Context, args ...string) (string, error) {
+	return s.runProgram(ctx, "systemctl", append([]string{"--no-ask-password", "--no-pager"}, args...)...)
 }
 
 // Show returns the named properties of a unit.
-func (c Systemctl) Show(ctx context.Context, unit string, names ...string) (UnitProperties, error) {
-	out, err := c.Run(ctx, "show", "--property="+strings.Join(names, ","), "--", unit)
+func (s Systemctl) Show(ctx context.Context, unit string, names ...string) (UnitProperties, error) {
+	out, err := s.Run(ctx, "show", "--property="+strings.Join(names, ","), "--", unit)
 	if err == nil && !strings.Contains(out, "=") {
-		err = c.newError("systemctl show "+unit+" prints nothing", "is this machine run by systemd?")
+		err = s.newError("systemctl show "+unit+" prints nothing", "is this machine run by systemd?")
 	}
 	return parseProperties(out), err
 }
 
 // ListServices returns the installed services that match a pattern, without their suffix. It leaves out aliases.
-func (c Systemctl) ListServices(ctx context.Context, pattern string) (names []string) {
-	units, _ := c.Run(ctx, "list-unit-files", "--no-legend", pattern+".service") // a machine without systemd has none
+func (s Systemctl) ListServices(ctx context.Context, pattern string) (names []string) {
+	units, _ := s.Run(ctx, "list-unit-files", "--no-legend", pattern+".service") // a machine without systemd has none
 	for line := range strings.Lines(units) {
 		name, state, isService := strings.Cut(line, ".service ")
 		if isService && !strings.HasPrefix(strings.TrimSpace(state), "alias") {
@@ -70,8 +70,8 @@ func ReadJournal(ctx context.Context, unit string, lines int) string {
 
 // runProgram runs a program of the system, such as systemctl, and returns its standard output. It returns an error if
 // the program cannot be run, does not end in time, or fails; the error contains its standard error.
-func (c Systemctl) runProgram(ctx context.Context, program string, args ...string) (string, error) {
-	timeout := cmp.Or(c.Timeout, hostapi.DefaultCommandTimeout)
+func (s Systemctl) runProgram(ctx context.Context, program string, args ...string) (string, error) {
+	timeout := cmp.Or(s.Timeout, hostapi.DefaultCommandTimeout)
 	call := strings.Join(append([]string{program}, args...), " ")
 	bounded, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it did not end within %s", timeout))
 	defer cancel()
@@ -92,9 +92,9 @@ func (c Systemctl) runProgram(ctx context.Context, program string, args ...strin
 	} else if text := strings.TrimSpace(stderr.String()); text != "" {
 		err = fmt.Errorf("%w: %s", err, strings.Join(strings.Split(text, "\n"), "; "))
 	}
-	return stdout.String(), c.newError(fmt.Sprintf("%s: %v", call, err), "see whether it works by hand")
+	return stdout.String(), s.newError(fmt.Sprintf("%s: %v", call, err), "see whether it works by hand")
 }
 
-func (c Systemctl) newError(what, advice string) error {
-	return &hostapi.HostError{Code: hostapi.HostCommand, Member: c.Member, What: what, Advice: advice}
+func (s Systemctl) newError(what, advice string) error {
+	return &hostapi.HostError{Code: hostapi.HostCommand, Member: s.Member, What: what, Advice: advice}
 }

@@ -6,8 +6,6 @@ import (
 	"github.com/requorum/requorum/internal/process"
 )
 
-// The code in systemd*.go runs the programs of systemd, and parses what they print about a unit.
-
 // ownerOfUnit returns the owner that User= and Group= of a unit name, or nil if it is unknown. A number needs no entry.
 func ownerOfUnit(user, group string) *Owner {
 	var owner Owner

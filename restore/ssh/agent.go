@@ -17,9 +17,6 @@ import (
 	"github.com/requorum/requorum/restore/hostapi"
 )
 
-// The code in agent*.go is the protocol between a restore and its agents on other hosts. It does not know how they are
-// reached: by SSH, or by exec in a pod.
-
 const (
 	// heartbeatInterval is the time between two heartbeats of a coordinator.
 	heartbeatInterval = 5 * time.Second

@@ -136,40 +136,40 @@ func (l *Link) newSession(ctx context.Context, command string) (*agentSession, e
 }
 
 // closeWhenDone closes the session when the context of a request ends, unless stopWatching is called before.
-func (c *agentSession) closeWhenDone(ctx context.Context) {
-	c.reusable = false
-	c.stopWatching = context.AfterFunc(ctx, func() {
-		timer := time.AfterFunc(endTimeout, c.process.Kill)
+func (s *agentSession) closeWhenDone(ctx context.Context) {
+	s.reusable = false
+	s.stopWatching = context.AfterFunc(ctx, func() {
+		timer := time.AfterFunc(endTimeout, s.process.Kill)
 		defer timer.Stop()
-		c.closeInput() // so the agent cancels the request
-		<-c.closing
+		s.closeInput() // so the agent cancels the request
+		<-s.closing
 	})
 }
 
 // closeInput closes the agent's input. Then the agent ends.
-func (c *agentSession) closeInput() { c.out.close(c.process.In) }
+func (s *agentSession) closeInput() { s.out.close(s.process.In) }
 
 // release ends a request. It keeps the session for another request if possible, and closes it otherwise.
-func (c *agentSession) release() {
-	if !c.stopWatching() || !c.reusable {
-		c.close()
+func (s *agentSession) release() {
+	if !s.stopWatching() || !s.reusable {
+		s.close()
 		return
 	}
-	c.link.mu.Lock()
-	defer c.link.mu.Unlock()
-	c.link.idle = append(c.link.idle, c)
+	s.link.mu.Lock()
+	defer s.link.mu.Unlock()
+	s.link.idle = append(s.link.idle, s)
 }
 
 // sendHeartbeats sends heartbeats until the session is closed.
-func (c *agentSession) sendHeartbeats() {
+func (s *agentSession) sendHeartbeats() {
 	ticker := time.NewTicker(heartbeatInterval)
 	defer ticker.Stop()
 	for {
 		select {
-		case <-c.closing:
+		case <-s.closing:
 			return
 		case <-ticker.C:
-			if c.out.write(frameHeartbeat, nil) != nil {
+			if s.out.write(frameHeartbeat, nil) != nil {
 				return // the reader gets an error, too
 			}
 		}
@@ -177,29 +177,29 @@ func (c *agentSession) sendHeartbeats() {
 }
 
 // handshake returns an error if the agent's version is not the expected one.
-func (c *agentSession) handshake() error {
-	if err := skipToGreeting(c.in); err != nil {
-		return c.sessionError(err)
+func (s *agentSession) handshake() error {
+	if err := skipToGreeting(s.in); err != nil {
+		return s.sessionError(err)
 	}
 	var h hello
-	if err := c.expect(frameHello, &h); err != nil {
+	if err := s.expect(frameHello, &h); err != nil {
 		return err
 	}
-	if want := c.link.host.pool.Version; h.Version != want {
-		if c.link.keeper != nil { // the keeper had the right version, so an upgrade has replaced the installed program
+	if want := s.link.host.pool.Version; h.Version != want {
+		if s.link.keeper != nil { // the keeper had the right version, so an upgrade has replaced the installed program
 			return errReplaced
 		}
 		return fmt.Errorf("the program for %s/%s is requorum %s, this one is %s: name one of the same version in %s",
-			h.OS, h.Arch, h.Version, want, c.link.host.pool.Setting)
+			h.OS, h.Arch, h.Version, want, s.link.host.pool.Setting)
 	}
 	return nil
 }
 
 // expect reads the next frame into v. A frame of another kind is an error.
-func (c *agentSession) expect(want frame, v any) error {
-	kind, payload, err := readFrame(c.in, nil)
+func (s *agentSession) expect(want frame, v any) error {
+	kind, payload, err := readFrame(s.in, nil)
 	if err != nil {
-		return c.sessionError(err)
+		return s.sessionError(err)
 	}
 	if kind != want {
 		return fmt.Errorf("its agent answered with %q where %q was expected", kind, want)
@@ -212,21 +212,21 @@ func (c *agentSession) expect(want frame, v any) error {
 
 // sessionError returns the error of a session that ended during a request, because the connection or the agent ended.
 // err is the error of the read or write that failed.
-func (c *agentSession) sessionError(err error) error {
-	if c.link.isClosed() {
-		return &ConnectionLostError{Host: c.link.host.name, Err: fmt.Errorf("the connection was lost: %w", err)}
+func (s *agentSession) sessionError(err error) error {
+	if s.link.isClosed() {
+		return &ConnectionLostError{Host: s.link.host.name, Err: fmt.Errorf("the connection was lost: %w", err)}
 	}
-	timer := time.AfterFunc(endTimeout, c.process.Kill)
+	timer := time.AfterFunc(endTimeout, s.process.Kill)
 	defer timer.Stop()
-	c.closeInput()
-	code, stderr := c.process.Wait(), c.stderr.String()
+	s.closeInput()
+	code, stderr := s.process.Wait(), s.stderr.String()
 	switch {
 	case code == exitReplaced || code == 127 && !strings.Contains(stderr, "sudo"):
 		return fmt.Errorf("%w: %s", errReplaced, stderr)
-	case code > 0 && !c.reused:
+	case code > 0 && !s.reused:
 		return fmt.Errorf("its agent ended with code %d: %s", code, stderr)
 	}
-	return &ConnectionLostError{Host: c.link.host.name, Err: fmt.Errorf("its agent ended: %w %s", err, stderr)}
+	return &ConnectionLostError{Host: s.link.host.name, Err: fmt.Errorf("its agent ended: %w %s", err, stderr)}
 }
 
 // exitReplaced is the exit code of a keeper whose program was removed.
@@ -244,13 +244,13 @@ func agentExitCode(err error) int {
 }
 
 // readResult reads the result of a request that sends no database.
-func (c *agentSession) readResult(ctx context.Context) (result, error) {
+func (s *agentSession) readResult(ctx context.Context) (result, error) {
 	var r result
-	if err := c.expect(frameResult, &r); err != nil {
+	if err := s.expect(frameResult, &r); err != nil {
 		return r, err
 	}
-	c.reusable = !r.Canceled
-	return r, r.err(ctx, c.link.host.name)
+	s.reusable = !r.Canceled
+	return r, r.err(ctx, s.link.host.name)
 }
 
 // err returns the error in a result, or nil.
@@ -271,7 +271,7 @@ func (r result) err(ctx context.Context, host string) error {
 }
 
 // receiveDatabase writes the database that the agent sends to w, and reads the result of the request.
-func (c *agentSession) receiveDatabase(ctx context.Context, w io.Writer) error {
+func (s *agentSession) receiveDatabase(ctx context.Context, w io.Writer) error {
 	decoder, err := newDecoder()
 	if err != nil {
 		return err
@@ -281,8 +281,8 @@ func (c *agentSession) receiveDatabase(ctx context.Context, w io.Writer) error {
 	started, complete := false, false
 	for {
 		var kind frame
-		if kind, packed, err = readFrame(c.in, packed); err != nil {
-			err = c.sessionError(err)
+		if kind, packed, err = readFrame(s.in, packed); err != nil {
+			err = s.sessionError(err)
 			if started { // not a LostError: a retry would write to w twice
 				err = fmt.Errorf("in the middle of a database: %s", err.Error())
 			}
@@ -304,8 +304,8 @@ func (c *agentSession) receiveDatabase(ctx context.Context, w io.Writer) error {
 			if err := json.Unmarshal(packed, &r); err != nil {
 				return fmt.Errorf("read its agent's answer: %w", err)
 			}
-			c.reusable = !r.Canceled
-			if err := r.err(ctx, c.link.host.name); err != nil || complete {
+			s.reusable = !r.Canceled
+			if err := r.err(ctx, s.link.host.name); err != nil || complete {
 				return err
 			}
 			return errors.New("its agent did not send the end of the database")
@@ -326,10 +326,10 @@ func unpack(decoder *zstd.Decoder, packed, buf []byte) ([]byte, error) {
 
 // readPart returns the part of the database that the agent already has. needed is false if the agent needs no database;
 // then the request has ended.
-func (c *agentSession) readPart(ctx context.Context) (p part, needed bool, err error) {
-	kind, payload, err := readFrame(c.in, nil)
+func (s *agentSession) readPart(ctx context.Context) (p part, needed bool, err error) {
+	kind, payload, err := readFrame(s.in, nil)
 	if err != nil {
-		return p, false, c.sessionError(err)
+		return p, false, s.sessionError(err)
 	}
 	switch kind {
 	case framePart:
@@ -342,29 +342,29 @@ func (c *agentSession) readPart(ctx context.Context) (p part, needed bool, err e
 		if err := json.Unmarshal(payload, &r); err != nil {
 			return p, false, fmt.Errorf("read its agent's answer: %w", err)
 		}
-		c.reusable = !r.Canceled
-		return p, false, r.err(ctx, c.link.host.name)
+		s.reusable = !r.Canceled
+		return p, false, r.err(ctx, s.link.host.name)
 	}
 	return p, false, fmt.Errorf("its agent answered with %q", kind)
 }
 
 // sendDatabase sends a database from an offset to its end and waits for the result. If the agent stops before the end,
 // its error is returned.
-func (c *agentSession) sendDatabase(ctx context.Context, a *archive, from int64, sent func(n int64)) error {
-	if err := c.out.writeJSON(frameOffset, part{Size: from}); err != nil {
-		return c.sessionError(err)
+func (s *agentSession) sendDatabase(ctx context.Context, a *archive, from int64, sent func(n int64)) error {
+	if err := s.out.writeJSON(frameOffset, part{Size: from}); err != nil {
+		return s.sessionError(err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results := make(chan error, 1)
 	go func() {
-		_, err := c.readResult(ctx)
+		_, err := s.readResult(ctx)
 		results <- err
 		cancel() // the agent reads no more data
 	}()
 	var writeErr error
 	write := func(kind frame, packed []byte) error {
-		writeErr = c.out.write(kind, packed)
+		writeErr = s.out.write(kind, packed)
 		return writeErr
 	}
 	err := a.send(ctx, from, func(packed []byte) error { return write(frameData, packed) }, sent)
@@ -373,13 +373,13 @@ func (c *agentSession) sendDatabase(ctx context.Context, a *archive, from int64,
 	}
 	if err == nil {
 		outcome := <-results
-		c.reusable = outcome == nil // after an error there may be pieces that the agent has not read
+		s.reusable = outcome == nil // after an error there may be pieces that the agent has not read
 		return outcome
 	}
-	defer func() { c.reusable = false }()
+	defer func() { s.reusable = false }()
 	localError := writeErr == nil && ctx.Err() == nil // the error is neither the agent's nor the connection's
-	c.closeInput()
-	timer := time.AfterFunc(endTimeout, c.process.Kill)
+	s.closeInput()
+	timer := time.AfterFunc(endTimeout, s.process.Kill)
 	defer timer.Stop()
 	outcome := <-results
 	if localError {
@@ -389,27 +389,27 @@ func (c *agentSession) sendDatabase(ctx context.Context, a *archive, from int64,
 }
 
 // finish ends the agent and waits for its end.
-func (c *agentSession) finish() {
-	c.closeInput()
+func (s *agentSession) finish() {
+	s.closeInput()
 	done := make(chan struct{})
 	go func() {
-		c.process.Wait()
+		s.process.Wait()
 		close(done)
 	}()
 	select {
 	case <-done:
-	case <-c.link.Done():
+	case <-s.link.Done():
 	case <-time.After(endTimeout):
 	}
-	c.close()
+	s.close()
 }
 
 // close closes the session and waits for its goroutine.
-func (c *agentSession) close() {
-	c.closeOnce.Do(func() {
-		close(c.closing)
-		c.process.Kill()
-		c.heartbeats.Wait()
+func (s *agentSession) close() {
+	s.closeOnce.Do(func() {
+		close(s.closing)
+		s.process.Kill()
+		s.heartbeats.Wait()
 	})
 }
 

@@ -14,23 +14,23 @@ type outputTail struct {
 	buf bytes.Buffer
 }
 
-func (w *outputTail) Write(b []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.buf.Len() > 64<<10 {
-		w.buf.Reset()
+func (t *outputTail) Write(b []byte) (int, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.buf.Len() > 64<<10 {
+		t.buf.Reset()
 	}
-	return w.buf.Write(b)
+	return t.buf.Write(b)
 }
 
 // String returns the end of the output on one line.
-func (w *outputTail) String() string { return shortenOutput([]byte(w.Text())) }
+func (t *outputTail) String() string { return shortenOutput([]byte(t.Text())) }
 
 // Text returns all lines that are kept.
-func (w *outputTail) Text() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.buf.String()
+func (t *outputTail) Text() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.buf.String()
 }
 
 // shortenOutput returns the end of a program's output as one printable line.

@@ -8,6 +8,9 @@
 // No secret is written to a machine or part of a command line. Requests and databases go through the standard input of
 // the program. A connection is lost if the machine does not answer for [keepAliveTimeout]. Then the request is repeated
 // on a new connection, for 20 s at most. This is safe for all requests.
+//
+// The protocol between a restore and its agents, [AgentHost], does not depend on how they are reached: by SSH, or by
+// exec in a pod.
 package ssh
 
 import (

@@ -38,13 +38,13 @@ type installation struct {
 }
 
 // isCopy reports whether a coordinator has put the program there.
-func (d installation) isCopy() bool { return d.dir != "" }
+func (in installation) isCopy() bool { return in.dir != "" }
 
 // command returns the command that runs an agent on the host.
-func (d installation) command(args string) string {
-	c := d.path + " host-agent " + args
-	if d.sudo { // sudo does not have a shell's exit code for a missing program
-		c = sh("[ -x " + d.path + " ] || exit 127; exec sudo -n -- " + c)
+func (in installation) command(args string) string {
+	c := in.path + " host-agent " + args
+	if in.sudo { // sudo does not have a shell's exit code for a missing program
+		c = sh("[ -x " + in.path + " ] || exit 127; exec sudo -n -- " + c)
 	}
 	return c
 }

@@ -72,12 +72,12 @@ type sshHost struct {
 }
 
 // platform returns GOOS/GOARCH of the machine.
-func (m sshHost) platform() string {
+func (h sshHost) platform() string {
 	arch := map[string]string{"x86_64": "amd64", "amd64": "amd64", "aarch64": "arm64", "arm64": "arm64",
 		"armv7l": "arm",
 		"armv6l": "arm", "i686": "386", "i386": "386", "ppc64le": "ppc64le", "s390x": "s390x",
-		"riscv64": "riscv64"}[m.arch]
-	return strings.ToLower(m.os) + "/" + cmp.Or(arch, m.arch)
+		"riscv64": "riscv64"}[h.arch]
+	return strings.ToLower(h.os) + "/" + cmp.Or(arch, h.arch)
 }
 
 // probeTimeout limits probeScript, because the start-up files of a login shell may hang.

@@ -19,8 +19,8 @@ const (
 	// finalizer keeps the object of a pod, and so its name: no other pod can start on the member's volume.
 	finalizer = "requorum.io/held"
 
-	patience = 5 * time.Minute // for a pod to start or to end; its volume may have to be attached
-	poll     = 300 * time.Millisecond
+	podTimeout = 5 * time.Minute // for a pod to start or to end; its volume may have to be attached
+	poll       = 300 * time.Millisecond
 )
 
 func finalizersOf(pod kubeapi.Object) []string { return pod.Texts("metadata", "finalizers") }
@@ -74,7 +74,7 @@ func describeStatus(pod kubeapi.Object) string {
 
 // until repeats a step on the pod at a path until it is done. A step that another change has overtaken is repeated.
 func (v view) until(ctx context.Context, path, what string, step func(pod kubeapi.Object) (bool, error)) error {
-	for end := time.Now().Add(patience); ; {
+	for end := time.Now().Add(podTimeout); ; {
 		pod, err := v.api.Get(ctx, path)
 		done := false
 		if err == nil {
@@ -86,7 +86,7 @@ func (v view) until(ctx context.Context, path, what string, step func(pod kubeap
 		case err == nil && done:
 			return nil
 		case time.Now().After(end):
-			return errors.Join(fmt.Errorf("%s: after %s it is %s", what, patience, describeStatus(pod)), err)
+			return errors.Join(fmt.Errorf("%s: after %s it is %s", what, podTimeout, describeStatus(pod)), err)
 		}
 		if err := timeout.Sleep(ctx, poll); err != nil {
 			return err

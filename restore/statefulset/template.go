@@ -45,11 +45,11 @@ func (v view) template(pod string) template {
 		list = append(list, volumes[name])
 	}
 	t.spec["volumes"] = list
-	likeness := func(c kubeapi.Object) int {
+	similarity := func(c kubeapi.Object) int {
 		return slices.Index([]bool{c.Text("name") == "etcd", strings.Contains(c.Text("image"), "etcd"), true}, true)
 	}
 	t.container = slices.MinFunc(t.spec.Parts("containers"), func(a, b kubeapi.Object) int {
-		return cmp.Compare(likeness(a), likeness(b))
+		return cmp.Compare(similarity(a), similarity(b))
 	})
 	t.readSettings()
 	return t

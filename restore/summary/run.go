@@ -13,8 +13,9 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// patience is how long agents may take before a line shows what is waited for, and the least time between such lines.
-const patience = 15 * time.Second
+// waitInterval is how long agents may take before a line shows what is waited for, and the least time between such
+// lines.
+const waitInterval = 15 * time.Second
 
 // Begin writes what a person has not seen of a plan, before the run changes anything.
 func (w *Writer) Begin(p restore.Plan, resumed bool) {
@@ -59,7 +60,7 @@ func (w *Writer) Waiting(v agents.Verdict) {
 	if w.waited.IsZero() {
 		w.waited = time.Now()
 	}
-	if time.Since(w.waited) >= patience && w.isNew(text) {
+	if time.Since(w.waited) >= waitInterval && w.isNew(text) {
 		w.waited = time.Now()
 		w.Say("%s", text)
 	}
