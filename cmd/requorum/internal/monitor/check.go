@@ -61,20 +61,19 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 	}
 	ctx, end := cluster.WaitOnce(ctx)
 	defer end()
-	c, err := gatherCheck(ctx, t, wait)
+	c, err := gatherCheck(ctx, env.App, t.Cluster, wait)
 	if err != nil {
 		return err
 	}
 
 	mayOfferRestore := c.Worst() == message.Critical && c.LastBackup != nil
 	if mayOfferRestore && !env.JSON() {
-		wiring.SuggestMissingKey(ctx, t)
+		if flag, isMissing := t.FindMissingKey(ctx); isMissing {
+			env.SuggestKey(flag)
+		}
 	}
 	preferRepair(env.App, c)
-	completeAdvice(t, c.Problems)
-	if lacksBackups := c.LastBackup == nil && !c.Unread; lacksBackups {
-		nameOtherClusters(ctx, t, c.Problems)
-	}
+	c.CompleteAdvice(ctx, t.Cluster)
 
 	if env.JSON() {
 		if err := env.PrintJSON(c); err != nil {
@@ -89,44 +88,23 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 	return nil
 }
 
-// nameOtherClusters explains a missing backup with the other clusters that the stores have, because the name or the
-// URL may be mistyped. The corrected call is offered before a backup, which would begin separate ones.
-func nameOtherClusters(ctx context.Context, t *wiring.Target, problems []message.Finding) {
-	i := slices.IndexFunc(problems, func(p message.Finding) bool { return p.Name == check.ProblemRPO && p.Offer != nil })
-	if i < 0 {
-		return
-	}
-	others, corrections := t.OfferOtherClusters(ctx)
-	if len(corrections) == 0 {
-		return
-	}
-
-	p := &problems[i]
-	p.What = others
-	p.Advise(slices.Concat(corrections, p.Offer.Choices)...)
-}
-
 // gatherCheck runs the check. Only a terminal shows anything meanwhile, because a monitoring system reads the first
 // line, also of both streams.
-func gatherCheck(ctx context.Context, t *wiring.Target, wait time.Duration) (*check.Result, error) {
+func gatherCheck(ctx context.Context, a *cli.App, c *cluster.Cluster, wait time.Duration) (*check.Result, error) {
 	var preview func(*check.Result)
-	if cli.IsTerminal(message.RawWriter(t.Out)) {
-		t.SayAsking()
-		stop := previewEndpoints(ctx, t)
+	if cli.IsTerminal(message.RawWriter(a.Out)) {
+		c.SayAsking()
+		stop := previewEndpoints(ctx, a, c)
 		defer stop()
-		preview = func(c *check.Result) {
+		preview = func(early *check.Result) {
 			stop()
-			showPreview(t.App, c, wait)
+			showPreview(a, early, wait)
 		}
 	} else {
 		ctx = timeout.WithoutNotices(ctx)
 	}
 
-	t.AskAhead(ctx)
-	t.DetectCapture(ctx)
-	target := check.TargetOf(t.Cluster)
-	target.Preview = preview
-	return check.Run(ctx, target, wait)
+	return check.Gather(ctx, c, wait, preview)
 }
 
 // preferRepair offers repair instead of the commands that repair would run. JSON keeps the exact commands,
@@ -142,38 +120,6 @@ func preferRepair(a *cli.App, c *check.Result) {
 		}
 		c.Problems[i] = p.ByRepair(c.Cluster)
 	}
-}
-
-// completeAdvice gives the suggested commands the flags that describe the cluster, if there are any.
-func completeAdvice(t *wiring.Target, problems []message.Finding) {
-	if !t.IsByFlags() {
-		return
-	}
-
-	for i := range problems {
-		p := &problems[i]
-		if p.Offer == nil {
-			continue
-		}
-
-		// Only a call with the configuration replaces a stored result about readiness.
-		first := p.Offer.Choices[0]
-		onlyTriesAgain := first.Command.Verb == message.CheckConfig().Command.Verb && first.First == ""
-		if p.Name == check.ProblemNotReady && onlyTriesAgain {
-			p.Advise(first.After("go to the machine that has the configuration"))
-		} else {
-			p.Advise(offerByFlags(t, p.Offer).Choices...)
-		}
-	}
-}
-
-// offerByFlags returns an offer whose commands need neither a configuration nor the hosts.
-func offerByFlags(t *wiring.Target, o *message.Offer) *message.Offer {
-	var choices []message.Choice
-	for _, c := range o.Choices {
-		choices = append(choices, decide.WithoutHosts(c))
-	}
-	return message.Of(choices...).Map(t.WithSource)
 }
 
 // describeBackups returns the age of the last backup, and of the captured changes.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/check"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/timeout"
 	"github.com/requorum/requorum/storage/catalog"
@@ -17,14 +17,14 @@ import (
 
 // Together, these let a person read the first fact within two seconds.
 const (
-	previewDelay    = 1200 * time.Millisecond // most checks have more to show by then
-	previewPatience = 500 * time.Millisecond
+	previewDelay   = 1200 * time.Millisecond // most checks have more to show by then
+	previewTimeout = 500 * time.Millisecond
 )
 
 // previewEndpoints prints how many endpoints are healthy if a silent member, host or store delays the check. Nothing
 // is printed after stop has returned. stop can be called several times.
-func previewEndpoints(ctx context.Context, t *wiring.Target) (stop func()) {
-	client, err := t.Dial()
+func previewEndpoints(ctx context.Context, a *cli.App, c *cluster.Cluster) (stop func()) {
+	client, err := c.Dial()
 	if err != nil {
 		return func() {} // the check reports it
 	}
@@ -34,7 +34,7 @@ func previewEndpoints(ctx context.Context, t *wiring.Target) (stop func()) {
 	previewing.Go(func() {
 		defer client.Close()
 		if timeout.Sleep(ctx, previewDelay) == nil {
-			showEndpoints(ctx, t.App, client)
+			showEndpoints(ctx, a, client)
 		}
 	})
 
@@ -45,7 +45,7 @@ func previewEndpoints(ctx context.Context, t *wiring.Target) (stop func()) {
 }
 
 func showEndpoints(ctx context.Context, a *cli.App, client *etcd.Client) {
-	asking, cancel := context.WithTimeout(ctx, previewPatience)
+	asking, cancel := context.WithTimeout(ctx, previewTimeout)
 	defer cancel()
 	answers := client.Health(etcd.WithoutElectionWait(asking))
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,7 +14,6 @@ import (
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/repair/defrag"
 	"github.com/requorum/requorum/storage/catalog"
-	"github.com/requorum/requorum/storage/repository"
 )
 
 func NewDefragCommand(env *wiring.Env) *cobra.Command {
@@ -86,10 +84,4 @@ func (t defragTerminal) ConfirmPause(ctx context.Context, plan defrag.Report) er
 		return errors.Join(err, errors.New("not confirmed: nothing was changed"))
 	}
 	return nil
-}
-
-// DefragScheduled is the work of schedules.defrag.
-func DefragScheduled(ctx context.Context, t *wiring.Target, log *slog.Logger,
-	repo *repository.Repository) (defrag.Report, error) {
-	return defrag.RunScheduled(ctx, t.Cluster, log, repo)
 }
