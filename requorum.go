@@ -1,37 +1,25 @@
-// Package requorum lets a Go program back up etcd and restore a data dir, with the code of the command requorum. The
-// command reads what this package stores, and the other way round.
+// Package requorum lets a Go program do what the command requorum does: back up etcd, list, verify and expire the
+// backups, check the cluster, read past keys, restore a data dir, and drill. It runs the code of the commands, so it
+// has their defaults, refusals and signatures, and each reads what the other has stored.
 //
-// A program begins with [RunChild]. It opens a store of package storage/file or storage/s3, and gives that to
-// [repository.New]. [repository.Repository.Snapshots] lists the backups. This package signs nothing; a restore checks
-// signatures if it has [RestoreOptions.Signers].
+// A program begins with [RunChild], and gets a [Cluster] from [Open] or [OpenConfig]. It needs no other import.
 package requorum
 
 import (
-	"cmp"
 	"context"
-	"crypto/ed25519"
 	"errors"
-	"fmt"
-	"os"
+	"log/slog"
+	"runtime/debug"
 	"slices"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
+	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/exitcode"
+	"github.com/requorum/requorum/config"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/agents/patroni"
-	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/cluster/names"
-	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/embedded"
 	"github.com/requorum/requorum/internal/etcd"
-	"github.com/requorum/requorum/internal/kube"
-	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/restore"
-	"github.com/requorum/requorum/restore/datadir"
-	"github.com/requorum/requorum/storage/file"
-	"github.com/requorum/requorum/storage/memory"
-	"github.com/requorum/requorum/storage/repository"
 )
 
 // RunChild must be the first statement of main, and of TestMain. A damaged database can kill the process that reads it,
@@ -42,163 +30,135 @@ func RunChild() {
 	embedded.RunChild()
 }
 
-// Backup takes a snapshot of a cluster, checks it, and stores it, as "requorum backup" does. Of etcd, it uses
-// Endpoints, TLS, Username, Password and DialTimeout. The database passes through spoolDir in plain text.
+// Options describe a cluster without a configuration file. Each is the flag with the same name, and none is required.
+// Unlike the commands, [Open] reads neither etcdctl's variables nor requorum's.
+type Options struct {
+	Cluster string // the name in the store; without one, as for a command without CLUSTER
+	Path    string // of the backups inside the store; default the name
+
+	Endpoints                        []string // default 127.0.0.1:2379
+	CA, Cert, Key                    string   // files for TLS
+	ServerName                       string
+	Username, Password, PasswordFile string
+
+	IdentityFile string   // decrypts backups, and names their signers
+	Recipients   []string // public keys that encrypt backups
+	Unencrypted  bool     // allows plain text in a new bucket, and after an encrypted backup
+	Signers      []string // public keys; with any, a state that none of them has signed is refused
+
+	Keep []string // the retention, such as "within=1d" and "daily=14"; default every backup
+
+	SpoolDir        string // databases pass through it in plain text
+	AllowTmpfsSpool bool
+}
+
+// A Cluster is an etcd together with its backups. It keeps no connection and no listing between calls, so it needs no
+// Close, and its methods can be called at the same time.
+type Cluster struct {
+	// Log gets what a command would print as notes and warnings. If it is nil, they are dropped.
+	Log *slog.Logger
+
+	open func(context.Context, *cluster.Session, cluster.Role) (*cluster.Cluster, error)
+}
+
+// Open returns a cluster by the URL of its store, such as s3://bucket/prefix?region=…, or by a directory. It is what
+// the commands work on with --store. It checks the options, and sends no request to the store.
 //
-// The error is [repository.ErrPlainText] if the first backup in a bucket, or one after an encrypted backup, would be
-// plain text: set Recipients or Unencrypted in [repository.Options].
-// The other errors are those of [backup.Take].
-func Backup(ctx context.Context, repo *repository.Repository, config clientv3.Config, spoolDir string) (
-	backup.Result, error,
-) {
-	if err := checkCall(repo, spoolDir); err != nil {
-		return backup.Result{}, err
+// Only a configuration can sign backups: see [OpenConfig].
+func Open(ctx context.Context, store string, o Options) (*Cluster, error) {
+	source := cluster.Source{
+		Stores: []string{store}, Path: o.Path, Endpoints: slices.Clone(o.Endpoints), MayUseLocalEtcd: true,
+		CA: o.CA, Cert: o.Cert, Key: o.Key, ServerName: o.ServerName,
+		Username: o.Username, Password: o.Password, PasswordFile: o.PasswordFile,
+		IdentityFile: o.IdentityFile, Recipients: o.Recipients, Unencrypted: o.Unencrypted, Signers: o.Signers,
+		Keep: o.Keep, SpoolDir: o.SpoolDir, AllowTmpfsSpool: o.AllowTmpfsSpool,
+	}
+	if err := source.CompleteURLs(); err != nil {
+		return nil, err
 	}
 
-	open := func(context.Context) (*repository.Repository, error) { return repo, nil }
-	memory := backup.MemberMemory(open, repo.Cluster(), spoolDir)
-	dial := func() (*etcd.Client, error) {
-		return etcd.Dial(etcd.Options{Endpoints: config.Endpoints, TLS: config.TLS, Username: config.Username,
-			Password: config.Password, DialTimeout: config.DialTimeout, Memory: memory})
-	}
-	repo, err := forWriting(ctx, repo, names.FindEncrypted(dial))
-	if err != nil {
-		return backup.Result{}, err
-	}
-
-	client, err := dial()
-	if err != nil {
-		return backup.Result{}, err
-	}
-	defer client.Close()
-	client.Follow(ctx)
-
-	host, _ := os.Hostname() // a backup does not need it
-	allScopes := new(patroni.Config).Unconfigured(nil, nil)
-	return backup.Take(ctx, backup.TakeOptions{
-		Cluster: repo.Cluster(), Client: client, Repository: repo, Host: host,
-		Spool:  backup.Spool{Dir: spoolDir, AllowMemory: true},
-		Agents: backup.AgentFacts([]agents.Configured{allScopes}, agents.Options{OpenPaused: true}),
+	return newCluster(ctx, func(ctx context.Context, s *cluster.Session, role cluster.Role) (*cluster.Cluster, error) {
+		own := source
+		name, err := own.ChooseName(ctx, s, o.Cluster, role)
+		if err != nil {
+			return nil, err
+		}
+		c, err := s.OpenSource(own, name)
+		if err == nil {
+			s.Sweep(ctx, c.Spool().Dir)
+		}
+		return c, err
 	})
 }
 
-// forWriting is [repository.Repository.ForWriting] for the stores of a program. A store of an unknown type counts as a
-// bucket.
-func forWriting(ctx context.Context, repo *repository.Repository, find repository.EncryptedFinder) (
-	*repository.Repository, error,
-) {
-	o := repo.Options()
-	o.FindEncrypted, o.Buckets = find, nil
-	for _, s := range o.Stores {
-		switch s.Store.(type) {
-		case *file.Store, *memory.Store:
-		default:
-			o.Buckets = append(o.Buckets, s.Name)
-		}
-	}
-
-	repo, err := repository.New(o)
+// OpenConfig returns a cluster of a configuration file, which each call reads again. An empty file is searched as by
+// the commands, and an empty name means the only cluster. The variables of the configuration's environment file are set
+// in this process, unless it has them.
+func OpenConfig(ctx context.Context, file, name string) (*Cluster, error) {
+	path, err := config.Find(file)
 	if err != nil {
 		return nil, err
 	}
-	return repo.ForWriting(ctx)
-}
 
-// RestoreOptions configure [RestoreDataDir]. Each is the flag of "requorum restore" with the same name. Only the first
-// two are needed.
-type RestoreOptions struct {
-	DataDir  string // must be empty, or not exist
-	SpoolDir string // the database passes through it in plain text
-
-	At string // the ID of a backup, a revision, or a moment such as "10m ago"; default the newest state
-	As string // makes a copy with one member under this name, also while the cluster runs
-
-	// Signers are public keys, as "requorum keygen --signing" prints them. With any, a state that none of them has
-	// signed is refused.
-	Signers []string
-
-	WALDir                   string
-	Name                     string // of the member; default from the backup
-	InitialAdvertisePeerURLs string // default from the backup
-
-	KeepLeased, DropLeased []string // prefixes of leased keys that keep their leases, and that are removed
-}
-
-// RestoreDataDir writes the data dir of a cluster with one member, as "requorum restore --data-dir" does, and returns
-// what it has restored. It only reads the repository, and neither stops nor starts etcd.
-//
-// The error is a [restore.Refusal] if data could be lost, as when the old member answers, the directory has data, or
-// the other one of the clusters default and etcd has later writes of the same etcd. If that is unknown, the plan has a
-// note. A backup of several members, or with Patroni, needs As or the command, because a person must answer questions.
-func RestoreDataDir(ctx context.Context, repo *repository.Repository, o RestoreOptions) (restore.Plan, error) {
-	if err := checkCall(repo, o.SpoolDir); err != nil {
-		return restore.Plan{}, err
-	}
-	if o.DataDir == "" {
-		return restore.Plan{}, errors.New("the data dir is missing")
-	}
-	repo, err := withSigners(repo, o.Signers)
-	if err != nil {
-		return restore.Plan{}, err
-	}
-
-	var notes []string
-	options := datadir.Options{
-		Cluster: repo.Cluster(), Repository: repo, At: o.At, SpoolDir: o.SpoolDir, Predict: dbfile.PredictHash,
-		KeepLeased: o.KeepLeased, DropLeased: o.DropLeased,
-		Finder: &patroni.PodFinder{Prefixes: kube.KnownPrefixes()},
-		CheckPlan: func(ctx context.Context, plan restore.Plan) (err error) {
-			notes, err = refuseLaterWrites(ctx, repo, plan)
-			return err
-		},
-	}
-	result, err := datadir.Begin(ctx, options, datadir.Request{
-		Layout: datadir.Layout{Name: o.Name, PeerURLs: o.InitialAdvertisePeerURLs},
-		As:     o.As, DataDir: o.DataDir, WALDir: o.WALDir,
-	})
-	if errors.Is(err, datadir.ErrNeedsDecision) {
-		err = fmt.Errorf("%w: run requorum restore --data-dir, or set As for a copy with one member", err)
-	}
-	result.Plan.Notes = append(result.Plan.Notes, notes...)
-	return result.Plan, err
-}
-
-// refuseLaterWrites refuses a plan that lacks writes which the other usual name has. notes are what the command warns
-// of.
-func refuseLaterWrites(ctx context.Context, repo *repository.Repository, plan restore.Plan) (notes []string, _ error) {
-	o := repo.Options()
-	later, err := names.Place{Stores: o.Stores, Path: cmp.Or(o.Path, o.Cluster)}.FindLaterWrites(ctx, plan)
-	if err != nil {
-		notes = append(notes, err.Error())
-	}
-	if later == nil || later.NamesRevision {
-		return notes, nil
-	}
-	return notes, agents.Refusal{What: later.String(), Risk: "if that is this etcd, these writes are lost"}.Offering(
-		message.After("set At to "+later.OwnRef), message.After("restore cluster "+later.Path))
-}
-
-// withSigners returns a repository that also requires the signature of one of these public keys.
-func withSigners(repo *repository.Repository, signers []string) (*repository.Repository, error) {
-	o := repo.Options()
-	o.Trust.Signers, o.Trust.UsesInventory = slices.Clone(o.Trust.Signers), true
-	for _, text := range signers {
-		key, err := drills.ParsePublicKey([]byte(text))
-		if err != nil {
-			return nil, fmt.Errorf("signer: %w", err)
+	return newCluster(ctx, func(_ context.Context, s *cluster.Session, _ cluster.Role) (*cluster.Cluster, error) {
+		switch err := config.UseEnvironment(path); {
+		case errors.As(err, new(config.Problems)):
+			return nil, err
+		case err != nil:
+			s.Operator.Log().Warn(err.Error())
 		}
-		o.Trust.Signers = append(o.Trust.Signers, ed25519.PublicKey(key))
-	}
-	return repository.New(o)
+		cfg, err := s.LoadConfig(path, config.LoadTolerant)
+		if err != nil {
+			return nil, err
+		}
+		return s.Open(cfg, name)
+	})
 }
 
-// checkCall returns an error if something is missing that every function needs.
-func checkCall(repo *repository.Repository, spoolDir string) error {
-	switch {
-	case repo == nil:
-		return errors.New("the repository is missing: see repository.New")
-	case spoolDir == "":
-		return errors.New("the spool dir is missing: name a directory with space for two databases")
+// newCluster opens a cluster once, so that a mistake in the options is reported early.
+func newCluster(ctx context.Context,
+	open func(context.Context, *cluster.Session, cluster.Role) (*cluster.Cluster, error)) (*Cluster, error) {
+	c := &Cluster{open: open}
+	if err := c.call(ctx, cluster.Writer, func(context.Context, *cluster.Cluster) error { return nil }); err != nil {
+		return nil, err
 	}
-	return dbfile.CheckMain()
+	return c, nil
 }
+
+// call does the work of one method in a session of its own, as a command does.
+func (c *Cluster) call(ctx context.Context, role cluster.Role,
+	work func(context.Context, *cluster.Cluster) error) error {
+	if err := dbfile.CheckMain(); err != nil {
+		return err
+	}
+	session := newSession(cluster.Unattended{Logger: c.Log})
+	defer session.Close()
+
+	ctx = etcd.WithSharedLogins(ctx)
+	opened, err := c.open(ctx, session, role)
+	if err != nil {
+		return err
+	}
+	return work(ctx, opened)
+}
+
+// newSession returns a session whose records name the version of this module.
+func newSession(op cluster.Operator) *cluster.Session {
+	version := "dev"
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, module := range info.Deps {
+			if module.Path == "github.com/requorum/requorum" && module.Version != "(devel)" {
+				version = module.Version
+			}
+		}
+	}
+	return cluster.NewSession(op, cluster.Unattended{}, version)
+}
+
+// A Refusal is an error which means that the call could have lost data, and has changed nothing. Its text names the
+// flag of the command that accepts the risk.
+type Refusal = agents.Refusal
+
+// ExitCode returns the exit code with which a command reports an error: 0 for nil, 2 for a wrong option, 3 if the work
+// is partly done, 10 if there is no such backup, 12 if the key is missing, 13 for damage, and 14 for a [Refusal].
+func ExitCode(err error) int { return exitcode.Of(err) }

@@ -10,6 +10,9 @@ import (
 	"github.com/requorum/requorum/internal/message"
 )
 
+// DefaultWait is how long a check waits for clients to renew their leases.
+const DefaultWait = 30 * time.Second
+
 // Cluster does what requorum check does: it returns the problems of the members, the backups and the agents, with their
 // advice. It watches the agents for at most wait; 0 leaves them out. The only error is that of ctx.
 func Cluster(ctx context.Context, c *cluster.Cluster, wait time.Duration) (*Result, error) {

@@ -52,6 +52,7 @@ type Cluster struct {
 	alsoChosen      []string        // see Choosing
 	configuredQueue archive.Queue   // see UseConfiguredQueue
 	kept            *keptRepository // see WithOneRepository
+	given           *given          // see OpenRepository; usually nil
 }
 
 // Open returns the cluster with a name. The name can be empty if the configuration has only one.
@@ -158,6 +159,10 @@ func (c *Cluster) openRepository(ctx context.Context) (*repository.Repository, e
 
 // RepositoryOptions opens the stores of the cluster, and returns them with its keys and signers.
 func (c *Cluster) RepositoryOptions(ctx context.Context) (repository.Options, error) {
+	if c.given != nil {
+		return c.given.repositoryOptions(names.FindEncrypted(c.Dial)), nil
+	}
+
 	o := repository.Options{Cluster: c.Settings.Name, Path: c.Settings.Path, Log: c.Log(),
 		SweepAfter: time.Duration(c.Settings.SweepAfter), Identities: c.Identities, Trust: c.Settings.Trust()}
 	o.Trust.AllowUnsigned, o.Trust.UsesInventory, o.Trust.Cache = c.Session.AllowUnsigned, c.Session.UsesInventory, c.Session.Cache
@@ -264,7 +269,7 @@ func (c *Cluster) DialTo(endpoints []string) (*etcd.Client, error) {
 		o.Endpoints = endpoints
 	} else {
 		o.Memory = backup.MemberMemory(c.Repository, c.Settings.QueueName(), c.Spool().Dir)
-		if o.TLS == nil && len(c.Settings.Signers) == 0 { // no manifest would count, so no store is waited for
+		if o.TLS == nil && len(c.Settings.Signers) == 0 && c.given == nil { // no manifest would count, so no store is waited for
 			o.Memory.NewestBackup = nil
 		}
 	}
@@ -279,6 +284,10 @@ func (c *Cluster) DialTo(endpoints []string) (*etcd.Client, error) {
 
 // Connection returns the options for a client of etcd. It reads the files of TLS and of the password.
 func (c *Cluster) Connection(conn config.Connection) (etcd.Options, error) {
+	if c.given != nil {
+		return c.given.etcd, nil
+	}
+
 	o := etcd.Options{DialTimeout: time.Duration(c.Settings.Snapshot.DialTimeout),
 		Dial: c.Settings.EtcdDialer(c.Tunnel()), Log: c.Log()}
 	for _, e := range conn.Endpoints {

@@ -133,7 +133,7 @@ func (o otherClusters) correctName(c *Cluster) (_ message.Choice, ok bool) {
 
 // findOtherClusters reports whether flags name the stores, and these are proven to lack this cluster.
 func (c *Cluster) findOtherClusters(ctx context.Context) (others otherClusters, isAbsent bool) {
-	if !c.IsByFlags() {
+	if len(c.urls) == 0 {
 		return otherClusters{}, false
 	}
 	paths, unlisted := names.StoredPaths(ctx, c.Config, c.Settings)
@@ -187,11 +187,11 @@ func ArgumentsFor(stored string) (name string, flags []message.Flag) {
 	if config.IsName(stored) {
 		return stored, nil
 	}
-	return cmp.Or(NameIn(stored), config.DefaultCluster), message.Each("--path", stored)
+	return cmp.Or(nameIn(stored), config.DefaultCluster), message.Each("--path", stored)
 }
 
-// NameIn returns the last part of a path, or "" if that cannot be the name of a cluster.
-func NameIn(stored string) string {
+// nameIn returns the last part of a path, or "" if that cannot be the name of a cluster.
+func nameIn(stored string) string {
 	if last := path.Base(stored); config.IsName(last) {
 		return last
 	}

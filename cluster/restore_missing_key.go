@@ -18,7 +18,7 @@ import (
 // FindMissingKey reports whether flags name no key, although all backups are known to be encrypted. flag gives the key.
 // It is [KeyFlag], unless the configuration of this machine names a file that this user can read.
 func (c *Cluster) FindMissingKey(ctx context.Context) (flag message.Flag, isMissing bool) {
-	if !c.IsByFlags() || c.Settings.IdentityFile != "" {
+	if len(c.urls) == 0 || c.Settings.IdentityFile != "" {
 		return flag, false
 	}
 	repo, err := c.Repository(ctx)

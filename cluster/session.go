@@ -3,11 +3,13 @@ package cluster
 import (
 	"context"
 	"log/slog"
+	"os"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/dbfile"
@@ -96,6 +98,19 @@ func (s *Session) For(op Operator) *Session {
 // Borrow lets a remedy use the logins and the tunnel of its repair, which know the machines that are silent. The lender
 // must not use them before Close.
 func (s *Session) Borrow(lender *Cluster) { s.lender, s.Handover = lender, lender.Session.Handover }
+
+// LoadConfig reads a configuration with one of package config's functions, and sweeps its spool. The caller has called
+// [config.UseEnvironment].
+func (s *Session) LoadConfig(path string,
+	read func(string, func(string) (string, bool)) (*config.Config, error)) (*config.Config, error) {
+	cfg, err := read(path, os.LookupEnv)
+	if err != nil {
+		return nil, err
+	}
+	cfg.WithholdSecrets()
+	s.Sweep(context.Background(), string(cfg.SpoolDir)) // which is a matter of a moment
+	return cfg, nil
+}
 
 // Sweep removes plain databases that dead processes left in the spool directory. Commands that can resume a run do this
 // themselves, because they may need its database.

@@ -17,7 +17,7 @@ import (
 // ForWriting is [repository.Repository.ForWriting], with a refusal that offers the ways to continue.
 func (c *Cluster) ForWriting(ctx context.Context, repo *repository.Repository) (*repository.Repository, error) {
 	writer, err := repo.ForWriting(ctx)
-	if !errors.Is(err, repository.ErrPlainText) {
+	if !errors.Is(err, repository.ErrPlainText) || c.given != nil { // a given repository has none of the flags below
 		return writer, err
 	}
 

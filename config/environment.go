@@ -133,3 +133,24 @@ func NamedVariables(file string) Variables {
 	_, _ = LoadTolerant(file, record) // the caller has loaded it before
 	return named
 }
+
+// UseEnvironment gives this process the variables of a configuration, unless its shell has set them. It must be called
+// before the first request, because Go reads the variables of proxies once. If err is [Problems], nothing is set. Any
+// other error is only worth a warning.
+func UseEnvironment(configFile string) error {
+	saved, err := ReadEnvironment(configFile)
+	if errors.As(err, new(Problems)) {
+		return err
+	}
+
+	file, unset := EnvironmentFile(configFile), saved.Beside(os.Getenv)
+	isUnit := os.Getenv("INVOCATION_ID") != ""
+	for name, value := range saved {
+		_, isUnset := unset[name]
+		isLoadedBySystemd := isUnit && os.Getenv(name) == value
+		if isUnset || isLoadedBySystemd {
+			process.LoadEnv(name, value, file)
+		}
+	}
+	return err
+}

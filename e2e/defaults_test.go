@@ -108,7 +108,7 @@ func TestServeReportsStoppedCron(t *testing.T) {
 func TestGoPackageOnMissingDisk(t *testing.T) {
 	need.Tier(t, need.CI)
 	t.Parallel()
-	example := buildModule(t, string(read(t, "../docs/example/main.go")))
+	example := buildModule(t, string(read(t, "../docs/example/repository/main.go")))
 	inPrivate(t, `mount -t tmpfs none /etc; echo "/dev/sdb $PWD/b ext4 nofail 0 2" >/etc/fstab; mkdir b; up one 2379
 if `+example+` http://127.0.0.1:2379 b/store copy; then false; fi; test -z "$(ls -A b)"`).
 		Exits(t, command.ExitOK, "/b is in /etc/fstab, but is not mounted")

@@ -6,9 +6,11 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"path"
+	"strings"
 	"sync"
 	"testing"
 
+	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
@@ -71,4 +73,32 @@ func TestGatherOnce(t *testing.T) {
 	if logins := countLogins(t, s.endpoints); logins != len(s.endpoints) {
 		t.Errorf("%d logins on the restored members", logins)
 	}
+}
+
+// A command lists the stores once for each phase: again after a question, after etcd has stopped, and before a deletion.
+func TestListingsOfCommands(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, s3: true, cluster: "    retention: {last: 5}"})
+	takeListings := s.countListings()
+	s.put(1, 3)
+	s.backup()
+	expect := func(call string, phases int) {
+		takeListings()
+		s.run(strings.Fields(call)...).Exits(t, command.ExitOK)
+		if listed := takeListings(); listed["snapshots"] == 0 || max(listed["snapshots"], listed["lines"]) > phases {
+			t.Errorf("%s has %d phases, and lists %v", call, phases, listed)
+		}
+	}
+
+	for _, call := range []string{"backup dcs", "list dcs", "lines dcs", "show dcs", "verify dcs", "get dcs / --prefix",
+		"export dcs -f exported.db", "check dcs", "expire dcs", "drill dcs --plan",
+		"restore dcs --plan --replace-healthy dcs"} {
+		expect(call, 1)
+	}
+	expect("drill dcs", 1)
+
+	s.lose()
+	expect("restore dcs --yes", 1)
+	s.lose()
+	expect("repair dcs --yes", 1)
 }

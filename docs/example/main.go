@@ -1,4 +1,4 @@
-// Usage: example ENDPOINT STORE DATA_DIR. It backs etcd up, lists the backups, and restores a copy.
+// Usage: example ENDPOINT STORE DATA_DIR. It backs etcd up, verifies and lists the backups, and restores a copy.
 package main
 
 import (
@@ -7,34 +7,31 @@ import (
 	"log"
 	"os"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/requorum/requorum"
-	"github.com/requorum/requorum/storage/file"
-	"github.com/requorum/requorum/storage/repository"
 )
 
 func main() {
 	requorum.RunChild()
 
 	ctx := context.Background()
-	stores := []repository.Named{{Name: "main", Store: must(file.New(file.Options{Dir: os.Args[2]}))}}
-	repo := must(repository.New(repository.Options{Cluster: "default", Stores: stores}))
+	options := requorum.Options{Endpoints: []string{os.Args[1]}, SpoolDir: "spool", AllowTmpfsSpool: true}
+	c := must(requorum.Open(ctx, os.Args[2], options))
 
-	must(requorum.Backup(ctx, repo, clientv3.Config{Endpoints: []string{os.Args[1]}}, "spool"))
+	must(c.Backup(ctx))
+	must(c.Verify(ctx, requorum.VerifyOptions{}))
 
-	for _, backup := range must(repo.Snapshots(ctx)) {
+	for _, backup := range must(c.List(ctx)) {
 		fmt.Println("backup", backup.ID, "has revision", backup.Revision)
 	}
 
-	options := requorum.RestoreOptions{DataDir: os.Args[3], SpoolDir: "spool", As: "copy"}
-	plan := must(requorum.RestoreDataDir(ctx, repo, options))
-	fmt.Println("restored", plan.Prepared.Keys, "keys")
+	restored := must(c.RestoreDataDir(ctx, requorum.RestoreOptions{DataDir: os.Args[3], As: "copy"}))
+	fmt.Println("restored", restored.Keys, "keys")
 }
 
 func must[T any](value T, err error) T {
 	if err != nil {
-		log.Fatal(err)
+		log.Print(err)
+		os.Exit(requorum.ExitCode(err))
 	}
 	return value
 }

@@ -21,7 +21,7 @@ import (
 )
 
 func NewBackupCommand(env *wiring.Env) *cobra.Command {
-	from := wiring.SourceFlags{IsWriter: true}
+	from := wiring.SourceFlags{Role: cluster.Writer}
 	var r cluster.BackupRequest
 	var dryRun bool
 	cmd := &cobra.Command{

@@ -16,7 +16,7 @@ import (
 )
 
 func NewCopyCommand(env *wiring.Env) *cobra.Command {
-	from := wiring.SourceFlags{IsWriter: true}
+	from := wiring.SourceFlags{Role: cluster.Writer}
 	var r cluster.CopyRequest
 	cmd := &cobra.Command{
 		Use:         "copy [CLUSTER] --to STORE",

@@ -21,7 +21,7 @@ import (
 )
 
 func NewExpireCommand(env *wiring.Env) *cobra.Command {
-	from := wiring.SourceFlags{IsWriter: true}
+	from := wiring.SourceFlags{Role: cluster.Writer}
 	var r cluster.ExpireRequest
 	cmd := &cobra.Command{
 		Use:         "expire [CLUSTER]",

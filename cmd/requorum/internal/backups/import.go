@@ -6,13 +6,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
 func NewImportCommand(env *wiring.Env) *cobra.Command {
-	from := wiring.SourceFlags{IsWriter: true}
+	from := wiring.SourceFlags{Role: cluster.Writer}
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "import [CLUSTER] FILE",

@@ -12,7 +12,7 @@ import (
 )
 
 func NewKeepCommand(env *wiring.Env) *cobra.Command {
-	from := wiring.SourceFlags{IsWriter: true}
+	from := wiring.SourceFlags{Role: cluster.Writer}
 	var r cluster.KeepRequest
 	cmd := &cobra.Command{
 		Use:   "keep [CLUSTER] ID",

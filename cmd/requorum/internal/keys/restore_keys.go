@@ -30,7 +30,7 @@ type RestoreKeysFlags struct {
 }
 
 func NewRestoreKeysCommand(env *wiring.Env) *cobra.Command {
-	f := RestoreKeysFlags{from: wiring.SourceFlags{Restores: true, MayRedirect: true}}
+	f := RestoreKeysFlags{from: wiring.SourceFlags{Role: cluster.Restorer, MayRedirect: true}}
 	var isPrefix bool
 	cmd := &cobra.Command{
 		Use:        "restore-keys [CLUSTER] [KEY]",

@@ -44,7 +44,7 @@ The exit code is 0 ok, 1 warning, 2 critical, 3 unknown. "requorum status" is th
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return runCheck(cmd.Context(), env, &from, args, wait) },
 	}
-	cli.DurationVar(cmd.Flags(), &wait, "wait", 30*time.Second,
+	cli.DurationVar(cmd.Flags(), &wait, "wait", check.DefaultWait,
 		"how long to wait for clients such as Patroni to renew their leases; 0 skips the check of clients")
 	from.AddCluster(cmd)
 	return cmd

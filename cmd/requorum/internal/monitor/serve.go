@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
@@ -25,7 +26,7 @@ type serveFlags struct {
 }
 
 func NewServeCommand(env *wiring.Env) *cobra.Command {
-	f := serveFlags{from: wiring.SourceFlags{IsWriter: true}}
+	f := serveFlags{from: wiring.SourceFlags{Role: cluster.Writer}}
 	cmd := &cobra.Command{
 		Use:   "serve [CLUSTER]",
 		Short: "Run scheduled backups and drills, with alerts, metrics and a status page",

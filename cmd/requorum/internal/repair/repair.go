@@ -84,7 +84,7 @@ After an interruption, repeat the same command.`,
 			"OLD=NAME@ADDRESS; may be repeated")
 	wiring.AddDataDir(flags, &request.DataDir)
 	source.AddCluster(cmd)
-	source.Restores = true
+	source.Role = cluster.Restorer
 	return cmd
 }
 

@@ -17,7 +17,7 @@ import (
 )
 
 func NewDefragCommand(env *wiring.Env) *cobra.Command {
-	from := wiring.SourceFlags{IsWriter: true}
+	from := wiring.SourceFlags{Role: cluster.Writer}
 	var r defrag.Request
 	cmd := &cobra.Command{
 		Use:        "defrag [CLUSTER]",

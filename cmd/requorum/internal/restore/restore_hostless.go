@@ -42,7 +42,7 @@ func (f *hostlessFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.decision, "finish", "", "step 3: verify the restore; step 1 prints which `FILE` to give")
 
 	f.source.AddCluster(cmd)
-	f.source.NeedsNoEtcd, f.source.Restores = true, true
+	f.source.NeedsNoEtcd, f.source.Role = true, cluster.Restorer
 }
 
 func (f *hostlessFlags) isHostless() bool { return f.dataDir != "" || f.decision != "" }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/check/runs"
+	"github.com/requorum/requorum/cluster"
 
 	"github.com/spf13/cobra"
 
@@ -14,7 +15,7 @@ import (
 )
 
 func newAcknowledgeCommand(env *wiring.Env) *cobra.Command {
-	from := wiring.SourceFlags{IsWriter: true}
+	from := wiring.SourceFlags{Role: cluster.Writer}
 	var r runs.AcknowledgeRequest
 	cmd := &cobra.Command{
 		Use:   "acknowledge [CLUSTER] RUN",

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
@@ -53,7 +54,7 @@ func runConfigRecover(ctx context.Context, env *wiring.Env, name string, from wi
 		return message.Usage("--store is missing: the URL of the bucket or directory that contains the backups, such as " +
 			"s3://bucket/prefix?region=…")
 	}
-	from.Restores = true
+	from.Role = cluster.Restorer
 	stored, err := env.StoredCluster(ctx, &from, name)
 	if err != nil {
 		return err

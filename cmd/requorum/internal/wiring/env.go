@@ -3,9 +3,7 @@
 package wiring
 
 import (
-	"context"
 	"io"
-	"os"
 	"strings"
 	"sync"
 
@@ -98,13 +96,7 @@ func (env *Env) loadBy(read func(string, func(string) (string, bool)) (*config.C
 	if err := env.UseEnvironment(path); err != nil {
 		return nil, err
 	}
-	cfg, err := read(path, os.LookupEnv)
-	if err != nil {
-		return nil, err
-	}
-	cfg.WithholdSecrets()
-	env.Sweep(context.Background(), string(cfg.SpoolDir)) // which is a matter of a moment
-	return cfg, nil
+	return env.LoadConfig(path, read)
 }
 
 // Target returns the cluster with a name. The name can be empty if there is only one.

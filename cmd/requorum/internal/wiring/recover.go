@@ -24,11 +24,9 @@ func (f *SourceFlags) HasKey() bool { return f.HasIdentity() || len(f.Signers) >
 // StoredCluster returns the cluster with a name in the stores of the flags, without keys or a connection to etcd. An
 // empty name means their only cluster.
 func (env *Env) StoredCluster(ctx context.Context, f *SourceFlags, name string) (*Target, error) {
-	if name == "" && f.Path == "" {
-		var err error
-		if name, err = env.adoptOnlyCluster(ctx, f); err != nil {
-			return nil, err
-		}
+	name, err := env.chooseName(ctx, f, name)
+	if err != nil {
+		return nil, err
 	}
 
 	return env.ClusterFromFlags(&SourceFlags{Stores: f.Stores, Path: f.Path, SpoolDir: f.SpoolDir,

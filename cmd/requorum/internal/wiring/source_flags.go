@@ -13,11 +13,8 @@ type SourceFlags struct {
 	user string // NAME or NAME:PASSWORD
 	file string // the value of --from
 
-	// IsWriter means that the command changes the backups. Without a name it works on the cluster default, and never
-	// on another one that it finds in the stores.
-	IsWriter bool
-	// Restores means that the cluster default is not preferred to others, which may have newer backups of the same etcd.
-	Restores bool
+	// Role decides which cluster the command means without a name.
+	Role cluster.Role
 	// MayRedirect means that --endpoints without --store replaces the endpoints of a configuration.
 	MayRedirect bool
 	// NeedsNoEtcd means that the endpoints have no default.

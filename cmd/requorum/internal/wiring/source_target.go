@@ -15,7 +15,7 @@ import (
 // the identity and the spool directory. The flags have priority over a configuration that was found in a usual place.
 // They are an error together with -c.
 //
-// An empty name means the only cluster of the configuration or, unless f.IsWriter is set, of the stores.
+// An empty name means the only cluster of the configuration or, as f.Role decides, of the stores.
 func (env *Env) TargetOr(f *SourceFlags, name string) (*Target, error) {
 	if !f.Given() || f.Redirects() {
 		return env.configuredTarget(f, name)
@@ -25,11 +25,9 @@ func (env *Env) TargetOr(f *SourceFlags, name string) (*Target, error) {
 	}
 
 	ctx := env.Context()
-	if name == "" && f.Path == "" && !f.IsWriter {
-		var err error
-		if name, err = env.adoptOnlyCluster(ctx, f); err != nil {
-			return nil, err
-		}
+	name, err := env.chooseName(ctx, f, name)
+	if err != nil {
+		return nil, err
 	}
 
 	user := f.user

@@ -3,8 +3,6 @@ package wiring
 import (
 	"context"
 	"errors"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -22,51 +20,6 @@ func (env *Env) storedTargets(ctx context.Context, f *SourceFlags) ([]*Target, e
 		return nil, err
 	}
 	return env.bridgeAll(t.Stored(ctx)), nil
-}
-
-// adoptOnlyCluster returns the cluster that a reader means without a name: default if the stores have that cluster or
-// are empty, else their only one. If its path cannot be a name, it also sets --path.
-func (env *Env) adoptOnlyCluster(ctx context.Context, f *SourceFlags) (name string, _ error) {
-	paths, err := cluster.FindPaths(ctx, f.Stores)
-	switch {
-	case err != nil:
-		return "", err
-	case len(paths) == 0, slices.Contains(paths, config.DefaultCluster) && !f.Restores:
-		return "", nil
-	case len(paths) > 1 && f.Restores:
-		return "", env.askWhichToRestore(ctx, f, paths)
-	case len(paths) > 1:
-		return "", message.Usage("CLUSTER is missing: %s has backups of %s: use one of these names, or --path",
-			strings.Join(f.Stores, ", "), strings.Join(paths, ", "))
-	case config.IsName(paths[0]):
-		return paths[0], nil
-	}
-
-	f.Path = paths[0]
-	return cluster.NameIn(f.Path), env.Flags.Set("path", f.Path) // for suggested commands
-}
-
-// askWhichToRestore returns the error for a restore without a name, if the stores have several clusters.
-func (env *Env) askWhichToRestore(ctx context.Context, f *SourceFlags, paths []string) error {
-	t, err := env.TargetOr(f, config.DefaultCluster)
-	if err != nil {
-		return err
-	}
-	place, err := t.OpenPlace(ctx)
-	if err != nil {
-		return err
-	}
-
-	var rows []string
-	for _, n := range place.ReadNames(ctx, paths) {
-		arguments, flags := cluster.ArgumentsFor(n.Path)
-		for _, flag := range flags {
-			arguments += " " + flag.String()
-		}
-		rows = append(rows, arguments+": "+n.Describe(cli.Now()))
-	}
-	return message.Usage("CLUSTER is missing: write one of these names after the command. If several are of your etcd, "+
-		"take the one with the newest backup from before the outage:\n  %s", strings.Join(rows, "\n  "))
 }
 
 // listStored is [cli.App.ListStored].
@@ -92,4 +45,14 @@ func RefuseNameless(env *Env, stored []names.StoredName) error {
 	return cluster.RefuseNameless(stored, func(name string, more ...message.Flag) message.Choice {
 		return cli.RepeatNamed(env.App, name, more...)
 	})
+}
+
+// chooseName is [cluster.Source.ChooseName]. Suggested commands get a path that it has chosen.
+func (env *Env) chooseName(ctx context.Context, f *SourceFlags, name string) (string, error) {
+	given := f.Path
+	name, err := f.ChooseName(ctx, env.Session, name, f.Role)
+	if err == nil && f.Path != given {
+		err = env.Flags.Set("path", f.Path)
+	}
+	return name, err
 }
