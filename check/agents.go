@@ -19,21 +19,21 @@ import (
 )
 
 // checkAgents judges the agents like the proof after a restore, but accepts every registration that is renewed.
-func (t Target) checkAgents(ctx context.Context, c *Result, wait time.Duration) {
+func (t Target) checkAgents(ctx context.Context, r *Result, wait time.Duration) {
 	configured, err := t.Agents()
 	if err != nil {
-		c.add(findingOfError(message.UnknownSeverity, ProblemAgents, "agents", err))
+		r.add(findingOfError(message.UnknownSeverity, ProblemAgents, "agents", err))
 		return
 	}
-	t.verifyAgents(ctx, c, configured, t.readRecordsAfterBreak(ctx, c, configured), wait)
+	t.verifyAgents(ctx, r, configured, t.readRecordsAfterBreak(ctx, r, configured), wait)
 }
 
 // verifyAgents adds the verdicts on agents, which are compared with their records, and the problems that they show.
-func (t Target) verifyAgents(ctx context.Context, c *Result, configured []agents.Configured,
+func (t Target) verifyAgents(ctx context.Context, r *Result, configured []agents.Configured,
 	records map[string][]agents.Record, wait time.Duration) {
 	client, err := t.Connect(nil)
 	if err != nil {
-		c.add(findingOfError(message.UnknownSeverity, ProblemAgents, "agents", err))
+		r.add(findingOfError(message.UnknownSeverity, ProblemAgents, "agents", err))
 		return
 	}
 	defer client.Close()
@@ -51,46 +51,46 @@ func (t Target) verifyAgents(ctx context.Context, c *Result, configured []agents
 	recorded := history.AttachAgentRecords(configured, func() map[string][]agents.Record { return records })
 	bases, err := agents.Gate(look, recorded, keys, nil)
 	if err = errors.Join(err, unread); err != nil {
-		c.add(findingOfError(message.UnknownSeverity, ProblemAgents, "agents", err))
+		r.add(findingOfError(message.UnknownSeverity, ProblemAgents, "agents", err))
 		return
 	}
 	elects := func(a agents.Configured) bool { _, ok := a.Agent.(agents.Elector); return ok } // see checkLeaders
 	for _, w := range WarnKeyless(look, client, slices.DeleteFunc(slices.Clone(configured), elects)) {
-		c.add(NewFinding(message.Warning, ProblemAgents, w, ""))
+		r.add(NewFinding(message.Warning, ProblemAgents, w, ""))
 	}
 	reports, _ := agents.Reports(look, configured, client) // the verdicts report an etcd that does not answer
-	c.addReports(reports)
+	r.addReports(reports)
 	verdicts, err := agents.Verify(look, configured, bases,
-		agents.Restored{HealthyAt: time.Now(), Live: client, Gone: c.gone})
+		agents.Restored{HealthyAt: time.Now(), Live: client, Gone: r.gone})
 	if err != nil {
-		c.add(findingOfError(message.UnknownSeverity, ProblemAgents, "agents", err))
+		r.add(findingOfError(message.UnknownSeverity, ProblemAgents, "agents", err))
 		return
 	}
-	c.Agents = verdicts
+	r.Agents = verdicts
 	for _, v := range verdicts {
 		if v.OK {
 			continue
 		}
 		f := describeFailed(v)
 		if v.Unfinished != "" {
-			f.Advise(c.adviseRelease()...)
+			f.Advise(r.adviseRelease()...)
 		}
 		if v.Verdict == agents.DataLossSuspected { // nothing is more urgent: the only copy may be rewound
-			c.Problems = slices.Insert(c.Problems, 0, f)
+			r.Problems = slices.Insert(r.Problems, 0, f)
 		} else {
-			c.add(f)
+			r.add(f)
 		}
 	}
 }
 
 // addReports adds the settings of agents that a person should know of.
-func (c *Result) addReports(reports []agents.Report) {
+func (res *Result) addReports(reports []agents.Report) {
 	for _, r := range reports {
 		if r.Leftover != "" {
-			c.add(NewFinding(message.Warning, ProblemAgents, r.Name+": "+r.Leftover, r.Remedy))
+			res.add(NewFinding(message.Warning, ProblemAgents, r.Name+": "+r.Leftover, r.Remedy))
 		}
 		if r.Paused {
-			c.Notes = append(c.Notes, r.Name+" is paused, so there is no failover until `patronictl resume`")
+			res.Notes = append(res.Notes, r.Name+" is paused, so there is no failover until `patronictl resume`")
 		}
 	}
 }
@@ -118,11 +118,11 @@ func AdviseRelease(name string, holds []catalog.Hold) []message.Choice {
 	}
 }
 
-func (c *Result) adviseRelease() []message.Choice {
-	if c.History == nil { // checkBackups reports why
-		return AdviseRelease(c.Cluster, nil)
+func (r *Result) adviseRelease() []message.Choice {
+	if r.History == nil { // checkBackups reports why
+		return AdviseRelease(r.Cluster, nil)
 	}
-	return AdviseRelease(c.Cluster, c.History.Holds)
+	return AdviseRelease(r.Cluster, r.History.Holds)
 }
 
 // WarnKeyless warns of configured agents that have no keys in the running cluster, and of nothing if that does not

@@ -17,28 +17,28 @@ import (
 )
 
 // checkBackups adds to c what the stores contain, and whether it belongs to the cluster that answers.
-func (t Target) checkBackups(ctx context.Context, c *Result) {
-	repo, err := t.load(ctx, c)
+func (t Target) checkBackups(ctx context.Context, r *Result) {
+	repo, err := t.load(ctx, r)
 	if err != nil {
-		c.Unread, c.Facts.Stores.Unseen = true, []string{"the stores cannot be opened"}
-		c.add(findingOfError(message.UnknownSeverity, ProblemStores, "backups", err))
+		r.Unread, r.Facts.Stores.Unseen = true, []string{"the stores cannot be opened"}
+		r.add(findingOfError(message.UnknownSeverity, ProblemStores, "backups", err))
 		return
 	}
 
-	finder := t.newFinder(Readable(ctx, repo, c.History))
+	finder := t.newFinder(Readable(ctx, repo, r.History))
 	defer finder.Close()
-	f, v := t.compareBackups(ctx, repo, finder, c)
+	f, v := t.compareBackups(ctx, repo, finder, r)
 
 	// Complete what is known of the stores, and compare it with the objectives.
-	restores := t.readRuns(ctx, repo, &f.stored, c)
+	restores := t.readRuns(ctx, repo, &f.stored, r)
 	now := time.Now()
 	if newest, exists := catalog.Newest(f.stored.Snaps); exists {
-		t.readNewest(ctx, &f, newest, now, c)
+		t.readNewest(ctx, &f, newest, now, r)
 	}
-	c.add(f.stored.Inspect(ctx, repo, c.Cluster)...)
+	r.add(f.stored.Inspect(ctx, repo, r.Cluster)...)
 	f.stored.Unlocked = repo.Changes().Trust.FindUnlocked(ctx, f.stored.Snaps, now)
-	if !t.repairsOutage(c) {
-		t.readReadiness(ctx, repo, &f.stored, v, c)
+	if !t.repairsOutage(r) {
+		t.readReadiness(ctx, repo, &f.stored, v, r)
 	}
 	var refusals []message.Finding
 	isOwnCluster := v.searchesUnsettled && v.trustsMemberList && finder.Unlisted() == nil
@@ -46,32 +46,32 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 		refusals = forecast(ctx, restore.Forecast{Cluster: t.Name, Members: t.Members, Repository: repo, Finder: finder,
 			Restores: restores, Deletions: f.deletions}, f.stored.Readiness)
 	}
-	c.add(f.stored.Judge(c.Cluster, now, t.Objectives)...)
-	c.addRefusals(refusals, now)
+	r.add(f.stored.Judge(r.Cluster, now, t.Objectives)...)
+	r.addRefusals(refusals, now)
 }
 
 // compareBackups adds to c how the surveyed cluster differs from what the stores have.
 func (t Target) compareBackups(ctx context.Context, repo *repository.Repository, finder *history.Finder,
-	c *Result) (backupFacts, backupVerdict) {
+	r *Result) (backupFacts, backupVerdict) {
 	// Gather what the stores list, and how the running cluster relates to it.
 	h := finder.History
 	f := backupFacts{stored: Stored{History: *h}, hasSpool: t.Create != nil}
-	c.Facts.Stores, c.Facts.Hold = finder.Summarize(ctx), HoldFact(f.stored.Holds)
-	f.running = t.compareWithStores(ctx, c)
+	r.Facts.Stores, r.Facts.Hold = finder.Summarize(ctx), HoldFact(f.stored.Holds)
+	f.running = t.compareWithStores(ctx, r)
 	if f.fork = f.running.history.Fork; f.fork == nil {
 		f.fork = h.Writers(ctx, history.WriterSearch{HasAll: f.running.history.HasAll()}).Fork
 	}
 
 	// Report what does not fit, and run the searches that make sense for this cluster.
 	v := judgeBackups(f)
-	c.addBackupVerdict(f, v)
+	r.addBackupVerdict(f, v)
 	if v.searchesUnsettled {
-		t.findMissed(ctx, repo, finder, f.running.history, c)
-		c.add(JudgeUnsettled(c.Cluster, f.running.history)...)
+		t.findMissed(ctx, repo, finder, f.running.history, r)
+		r.add(JudgeUnsettled(r.Cluster, f.running.history)...)
 	}
-	t.findEmptyStores(ctx, repo, f.stored.Lines, c)
+	t.findEmptyStores(ctx, repo, f.stored.Lines, r)
 	if v.searchesDeletion {
-		f.deletions = t.findDeletion(ctx, repo, finder, f.running.history.Line.Line, c)
+		f.deletions = t.findDeletion(ctx, repo, finder, f.running.history.Line.Line, r)
 	}
 	return f, v
 }
@@ -85,26 +85,26 @@ func Readable(ctx context.Context, repo *repository.Repository, h *history.Histo
 
 // repairsOutage reports whether a repair is checking a cluster that does not serve. Then readiness and the older
 // changes are left out, because they cost a request for each backup, and the plan of the remedy tries the restore.
-func (t Target) repairsOutage(c *Result) bool {
-	return t.Repair != nil && c.Serving != decide.QuorumYes
+func (t Target) repairsOutage(r *Result) bool {
+	return t.Repair != nil && r.Serving != decide.QuorumYes
 }
 
 // load opens the repository and lists it into c.History, unless that is done. A check has only one repository, because
 // that remembers what its listing has shown about signatures and encryption.
-func (t Target) load(ctx context.Context, c *Result) (*repository.Repository, error) {
-	if c.repo != nil {
-		return c.repo, nil
+func (t Target) load(ctx context.Context, r *Result) (*repository.Repository, error) {
+	if r.repo != nil {
+		return r.repo, nil
 	}
 	repo, err := t.Repository(ctx)
 	if err != nil {
 		return nil, err
 	}
-	c.keepHistory(repo, history.Load(ctx, repo))
+	r.keepHistory(repo, history.Load(ctx, repo))
 	return repo, nil
 }
 
-func (c *Result) keepHistory(repo *repository.Repository, h *history.History) {
-	c.repo, c.History = repo, h
+func (r *Result) keepHistory(repo *repository.Repository, h *history.History) {
+	r.repo, r.History = repo, h
 	if log := repo.Options().Log; log != nil {
 		h.Warn(log)
 	}
@@ -116,46 +116,46 @@ func (t Target) newFinder(h *history.History) *history.Finder {
 }
 
 // compareWithStores asks the members that c has observed whether they are the cluster of the backups.
-func (t Target) compareWithStores(ctx context.Context, c *Result) runningFacts {
-	running := runningFacts{serves: c.Serving == decide.QuorumYes, clusterIDs: len(c.Survey.ClusterIDs)}
+func (t Target) compareWithStores(ctx context.Context, r *Result) runningFacts {
+	running := runningFacts{serves: r.Serving == decide.QuorumYes, clusterIDs: len(r.Survey.ClusterIDs)}
 
 	// One member can show whose cluster it is, but only a quorum has the present data.
-	hasAnswer := slices.ContainsFunc(c.Members, func(m Member) bool { return m.Error == "" })
+	hasAnswer := slices.ContainsFunc(r.Members, func(m Member) bool { return m.Error == "" })
 	if hasAnswer {
-		running.mismatches = t.CompareRunning(ctx, c.History)
+		running.mismatches = t.CompareRunning(ctx, r.History)
 	}
 	if running.serves {
-		running.history = t.Relate(ctx, c.History, c.Survey.Statuses)
+		running.history = t.Relate(ctx, r.History, r.Survey.Statuses)
 	}
 	return running
 }
 
 // addBackupVerdict adds the problems of a verdict, and the facts from which the diagnosis finds further ones.
-func (c *Result) addBackupVerdict(f backupFacts, v backupVerdict) {
-	c.Unread = v.mayHideBackups
+func (r *Result) addBackupVerdict(f backupFacts, v backupVerdict) {
+	r.Unread = v.mayHideBackups
 
 	if f.fork != nil {
-		c.add(DescribeFork(c.Cluster, f.fork))
+		r.add(DescribeFork(r.Cluster, f.fork))
 	}
-	c.IsUnrelated = history.FindMismatch(f.running.mismatches, history.MismatchMoved) != nil
+	r.IsUnrelated = history.FindMismatch(f.running.mismatches, history.MismatchMoved) != nil
 	for _, m := range v.mixedUp {
-		c.add(NewFinding(message.Critical, ProblemMixed, m.What, m.Advice(c.Cluster)))
+		r.add(NewFinding(message.Critical, ProblemMixed, m.What, m.Advice(r.Cluster)))
 	}
 	for _, m := range v.moved {
-		c.add(NewFinding(message.Warning, ProblemRebuilt, m.What, m.Advice(c.Cluster)))
+		r.add(NewFinding(message.Warning, ProblemRebuilt, m.What, m.Advice(r.Cluster)))
 	}
 
 	if f.running.serves {
-		c.Facts.WentBack = WentBackFact(c.Cluster, f.running.history)
-		c.Facts.Stores.Unproven = describeUncompared(f.running.history, c.Facts.Stores)
+		r.Facts.WentBack = WentBackFact(r.Cluster, f.running.history)
+		r.Facts.Stores.Unproven = describeUncompared(f.running.history, r.Facts.Stores)
 	}
 }
 
 // readRuns adds to s and c what the records of restores and drills show. It returns those of restores.
-func (t Target) readRuns(ctx context.Context, repo *repository.Repository, s *Stored, c *Result) []catalog.Run {
+func (t Target) readRuns(ctx context.Context, repo *repository.Repository, s *Stored, r *Result) []catalog.Run {
 	restores, err := repo.Restores(ctx)
 	s.Verdicts, s.VerdictsErr = OpenVerdicts(restores, s.Snaps), err
-	c.gone = findGoneMachines(restores)
+	r.gone = findGoneMachines(restores)
 
 	if t.Objectives.DrillAge > 0 {
 		last, err := new(drills.Memory).Last(ctx, repo)
@@ -168,14 +168,14 @@ func (t Target) readRuns(ctx context.Context, repo *repository.Repository, s *St
 }
 
 // readNewest adds to f and c the backup that a restore would take, and how far captured changes continue it.
-func (t Target) readNewest(ctx context.Context, f *backupFacts, newest catalog.Snapshot, now time.Time, c *Result) {
+func (t Target) readNewest(ctx context.Context, f *backupFacts, newest catalog.Snapshot, now time.Time, r *Result) {
 	s := &f.stored
-	s.Revision = c.Survey.Revision
-	c.LastBackup = &Backup{ID: newest.ID, AgeSeconds: now.Sub(catalog.DateOf(newest, s.Snaps, now)).Seconds()}
+	s.Revision = r.Survey.Revision
+	r.LastBackup = &Backup{ID: newest.ID, AgeSeconds: now.Sub(catalog.DateOf(newest, s.Snaps, now)).Seconds()}
 
 	if t.Capture > 0 {
-		s.Changes = t.checkCapture(ctx, c.History, t.askHead(ctx, f.running.history, c.Survey.Statuses), c)
-		c.Capture = &Capture{s.Changes.Stored.UTC(), max(0, now.Sub(s.Changes.Stored).Seconds())}
+		s.Changes = t.checkCapture(ctx, r.History, t.askHead(ctx, f.running.history, r.Survey.Statuses), r)
+		r.Capture = &Capture{s.Changes.Stored.UTC(), max(0, now.Sub(s.Changes.Stored).Seconds())}
 	} else if s.ExceedsDefaultAge(now, t.Objectives) { // a service with other settings may capture the changes
 		reach := s.StoredChanges(ctx, newest.Revision).Reach(newest)
 		s.Changes = Changes{Stored: reach.Time, Revision: reach.Revision}
@@ -184,17 +184,17 @@ func (t Target) readNewest(ctx context.Context, f *backupFacts, newest catalog.S
 
 // readReadiness adds to s and c the last answer to whether a restore would work.
 func (t Target) readReadiness(ctx context.Context, repo *repository.Repository, s *Stored, v backupVerdict,
-	c *Result) {
-	glance := diagnosis.ReadinessProbe{Repository: repo, History: &s.History}
+	r *Result) {
+	probe := diagnosis.ReadinessProbe{Repository: repo, History: &s.History}
 	if v.trustsMemberList {
-		glance = t.Glance(ctx, repo, &s.History)
+		probe = t.ReadinessProbe(ctx, repo, &s.History)
 	}
 
 	// After an error, a failure still counts, but a success may be outdated.
-	last, err := t.LastReadiness(ctx, glance)
+	last, err := t.LastReadiness(ctx, probe)
 	s.Readiness = last
 	if err == nil || last.HasFailed() {
-		c.Readiness = last
+		r.Readiness = last
 	}
 }
 

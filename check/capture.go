@@ -22,15 +22,15 @@ const (
 	rangeReads  = 50               // of manifests, to find recent gaps
 )
 
-// A head is how far the running cluster is.
-type head struct {
+// A clusterHead is how far the running cluster is.
+type clusterHead struct {
 	catalog.Moment
 	line  string // empty if the cluster does not answer, or does not continue its backups
 	users uint64 // the lowest revision of users and roles, because members can count differently; 0 if unknown
 }
 
 // askHead asks the members how far they are. If statuses is nil, it asks for them first.
-func (t Target) askHead(ctx context.Context, h history.Continuity, statuses []etcd.MemberStatus) (at head) {
+func (t Target) askHead(ctx context.Context, h history.Continuity, statuses []etcd.MemberStatus) (at clusterHead) {
 	at.Time, at.users = time.Now(), math.MaxUint64
 	if h.Line.Line == "" || h.New || h.WentBack() {
 		return at
@@ -62,7 +62,7 @@ type coverage struct {
 
 // cover compares the stores with the head. After an idle time, the last stored change is old although capture works,
 // so cover waits about one interval for what is missing.
-func (t Target) cover(ctx context.Context, h *history.History, at head) (c coverage) {
+func (t Target) cover(ctx context.Context, h *history.History, at clusterHead) (c coverage) {
 	for deadline := time.Now().Add(min(t.Capture, longestWait) + uploadTime); ; h = h.Reload(ctx) {
 		isLast := time.Now().After(deadline)
 		c.backups = h.Snaps // a store that does not answer is reported with the backups
@@ -101,7 +101,7 @@ func (t Target) StoredUntil(ctx context.Context) catalog.Moment {
 }
 
 // checkCapture adds the problems of the captured changes, and returns what [Stored] needs of them.
-func (t Target) checkCapture(ctx context.Context, h *history.History, at head, r *Result) Changes {
+func (t Target) checkCapture(ctx context.Context, h *history.History, at clusterHead, r *Result) Changes {
 	warn := func(try message.Choice, format string, args ...any) {
 		note := progress.FailureNotef(format, args...)
 		found := warning(ProblemCapture, note.Text, try)

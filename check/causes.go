@@ -13,28 +13,28 @@ import (
 // This file joins what the endpoints, the hosts and the stores have shown into the facts of the diagnosis.
 
 // diagnose completes the facts, and adds the problems of etcd before all others.
-func (t Target) diagnose(ctx context.Context, c *Result) {
-	if c.Facts.WentBack != nil && c.Survey.Hosts.Hosts.Access == diagnosis.NotAsked {
-		t.surveyHosts(ctx, c, nil) // they can show that a restore is the wrong remedy
+func (t Target) diagnose(ctx context.Context, r *Result) {
+	if r.Facts.WentBack != nil && r.Survey.Hosts.Hosts.Access == diagnosis.NotAsked {
+		t.surveyHosts(ctx, r, nil) // they can show that a restore is the wrong remedy
 	}
-	c.Survey.AddTo(&c.Facts)
-	c.Facts.IsRepairedOnNode = t.IsRepairedOnNode
-	t.addFreeSpace(ctx, c)
-	t.compareWithQueue(ctx, c)
+	r.Survey.AddTo(&r.Facts)
+	r.Facts.IsRepairedOnNode = t.IsRepairedOnNode
+	t.addFreeSpace(ctx, r)
+	t.compareWithQueue(ctx, r)
 	if t.Repair != nil {
-		t.Repair(&c.Facts)
+		t.Repair(&r.Facts)
 	}
-	c.Diagnosis = diagnosis.Find(c.Facts)
-	c.Serving = c.Diagnosis.Quorum
-	ofEtcd := slices.Concat(JudgeHistory(c.Diagnosis), Judge(c.Diagnosis, c.Survey, t.Thresholds))
+	r.Diagnosis = diagnosis.Find(r.Facts)
+	r.Serving = r.Diagnosis.Quorum
+	ofEtcd := slices.Concat(JudgeHistory(r.Diagnosis), Judge(r.Diagnosis, r.Survey, t.Thresholds))
 	slices.SortStableFunc(ofEtcd, func(a, b message.Finding) int { return cmp.Compare(rank(a), rank(b)) })
-	c.Problems = slices.Insert(c.Problems, 0, ofEtcd...)
+	r.Problems = slices.Insert(r.Problems, 0, ofEtcd...)
 }
 
 // compareWithQueue reports a cluster that lacks queued changes. It asks the members again first, because clients have
 // written while the store was waited for. A repair prints the result among all that was not compared.
-func (t Target) compareWithQueue(ctx context.Context, c *Result) {
-	if c.Facts.CompareWithQueue() == "" {
+func (t Target) compareWithQueue(ctx context.Context, r *Result) {
+	if r.Facts.CompareWithQueue() == "" {
 		return
 	}
 	if client, err := t.Connect(nil); err == nil { // else the earlier answers stay
@@ -42,13 +42,13 @@ func (t Target) compareWithQueue(ctx context.Context, c *Result) {
 		statuses, _ := client.Status(ctx) // the error is that of ctx
 		for _, s := range statuses {
 			isIt := func(m diagnosis.Member) bool { return m.Name == s.Label() && m.ClusterID == etcd.HexID(s.ClusterID) }
-			if i := slices.IndexFunc(c.Facts.Members, isIt); i >= 0 && s.Err == nil {
-				c.Facts.Members[i].Revision = s.Revision
+			if i := slices.IndexFunc(r.Facts.Members, isIt); i >= 0 && s.Err == nil {
+				r.Facts.Members[i].Revision = s.Revision
 			}
 		}
 	}
-	if behind := c.Facts.CompareWithQueue(); behind != "" && t.Repair == nil {
-		c.add(NewFinding(message.Critical, ProblemWentBack, behind, "").
+	if behind := r.Facts.CompareWithQueue(); behind != "" && t.Repair == nil {
+		r.add(NewFinding(message.Critical, ProblemWentBack, behind, "").
 			Offering(message.Run("repair", t.Name).After("bring the store back")))
 	}
 }
@@ -62,15 +62,15 @@ func rank(p message.Finding) int {
 }
 
 // UnseenHosts returns which hosts and disks were asked for, and have not answered.
-func (c *Result) UnseenHosts() (unseen []string) {
-	switch hosts := c.Facts.Hosts; hosts.Access {
+func (r *Result) UnseenHosts() (unseen []string) {
+	switch hosts := r.Facts.Hosts; hosts.Access {
 	case diagnosis.NoMembers:
 		return []string{"the hosts, because no configuration names them"}
 	case diagnosis.HostsFail:
 		return []string{"the hosts: " + hosts.Why}
 	case diagnosis.HostsAsked:
-		for _, m := range c.Facts.Members {
-			if m.Disk.State == diagnosis.Unread && !slices.Contains(c.Facts.Gone, m.Name) {
+		for _, m := range r.Facts.Members {
+			if m.Disk.State == diagnosis.Unread && !slices.Contains(r.Facts.Gone, m.Name) {
 				unseen = append(unseen, "the disk of "+m.Name+": "+m.Disk.Why)
 			}
 		}

@@ -67,13 +67,13 @@ type Target struct {
 	Preview func(*Result)
 }
 
-// previewAgents passes all that was found to Preview. It leaves c as it is.
-func (t Target) previewAgents(c *Result) {
+// previewAgents passes all that was found to Preview. It leaves r as it is.
+func (t Target) previewAgents(r *Result) {
 	if t.Preview == nil {
 		return
 	}
-	early := *c
-	early.Problems = slices.Clone(c.Problems)
+	early := *r
+	early.Problems = slices.Clone(r.Problems)
 	early.finish(t.Command)
 	t.Preview(&early)
 }

@@ -15,22 +15,22 @@ import (
 // findDeletion adds to the facts whether the running cluster lacks many keys that its line had. It returns what the
 // stores show.
 func (t Target) findDeletion(ctx context.Context, repo *repository.Repository, finder *history.Finder, line string,
-	c *Result) *decide.Deletions {
+	r *Result) *decide.Deletions {
 	history, err := decide.FindDeletions(ctx, finder, repo, line, nil)
-	keys, countErr := t.countKeys(ctx, c.Members)
+	keys, countErr := t.countKeys(ctx, r.Members)
 	if countErr == nil {
-		c.Facts.Deletion, c.Facts.Missing = history.CompareRunning(keys)
+		r.Facts.Deletion, r.Facts.Missing = history.CompareRunning(keys)
 	} else if errors.Is(countErr, etcd.ErrAuth) { // the read that shows a healthy member needs no right
-		c.add(findingOfError(message.UnknownSeverity, ProblemAccess,
+		r.add(findingOfError(message.UnknownSeverity, ProblemAccess,
 			"etcd refuses to show its keys, so this login can take no "+
 				"backup", countErr))
 	} else {
-		c.isSearchCut = true
+		r.isSearchCut = true
 	}
-	if repository.Repeats(err, c.History.SnapsErr) {
-		c.addUnseen("whether keys were deleted", ", because a store cannot be read")
+	if repository.Repeats(err, r.History.SnapsErr) {
+		r.addUnseen("whether keys were deleted", ", because a store cannot be read")
 	} else if err = cmp.Or(err, countErr); err != nil {
-		c.addUnseen("whether keys were deleted", ": "+err.Error())
+		r.addUnseen("whether keys were deleted", ": "+err.Error())
 	}
 	return history
 }

@@ -33,6 +33,7 @@ func (d ForDrill) StoredUntil(ctx context.Context) catalog.Moment {
 // nil if there is none, or if no store can be read.
 func CurrentReadiness(ctx context.Context, c *cluster.Cluster, repo *repository.Repository) *diagnosis.Readiness {
 	t := TargetOf(c)
-	last, _ := t.LastReadiness(ctx, t.Glance(ctx, repo, history.Load(ctx, repo))) // the caller lists the stores, too
+	// The caller lists the stores, too.
+	last, _ := t.LastReadiness(ctx, t.ReadinessProbe(ctx, repo, history.Load(ctx, repo)))
 	return last
 }

@@ -42,9 +42,9 @@ func forecast(ctx context.Context, f restore.Forecast, last *diagnosis.Readiness
 }
 
 // addRefusals adds the refusals of a forecast whose causes are no problems yet.
-func (c *Result) addRefusals(refusals []message.Finding, now time.Time) {
-	reported := map[message.Code]bool{ProblemDeletion: c.Facts.Deletion != nil || c.Facts.Missing > 0}
-	for _, p := range c.Problems {
+func (r *Result) addRefusals(refusals []message.Finding, now time.Time) {
+	reported := map[message.Code]bool{ProblemDeletion: r.Facts.Deletion != nil || r.Facts.Missing > 0}
+	for _, p := range r.Problems {
 		reported[p.Name] = true
 	}
 
@@ -52,10 +52,10 @@ func (c *Result) addRefusals(refusals []message.Finding, now time.Time) {
 		if slices.ContainsFunc(reportedBy[f.Name], func(problem message.Code) bool { return reported[problem] }) {
 			continue
 		}
-		c.add(warning(ProblemNotReady, message.SafeLine(f.What), f.Offer.Choices...).About(string(f.Name)))
-		if c.Readiness != nil {
-			c.Readiness.Part(diagnosis.SubjectData).Time = now.UTC()
-			c.Readiness.Add(diagnosis.SubjectData, f)
+		r.add(warning(ProblemNotReady, message.SafeLine(f.What), f.Offer.Choices...).About(string(f.Name)))
+		if r.Readiness != nil {
+			r.Readiness.Part(diagnosis.SubjectData).Time = now.UTC()
+			r.Readiness.Add(diagnosis.SubjectData, f)
 		}
 	}
 }

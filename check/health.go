@@ -9,14 +9,6 @@ import (
 	"github.com/requorum/requorum/internal/message"
 )
 
-// The code in health*.go finds the problems of a cluster and of its backups, for requorum check and for serve.
-//
-// [Judge] compares a [diagnosis.Survey] with thresholds and returns problems. A [Tracker] does the same for a series of
-// surveys: it also finds what only time shows, such as a leader that often changes, and it raises and drops a problem
-// only if several surveys agree. [Stored] judges the backups. Nothing here uses a connection or a clock.
-//
-// A value that could not be measured is unknown. It causes no problem, and does not count as zero.
-
 // The names of problems. They are labels of metrics.
 const (
 	ProblemQuorum     message.Code = "quorum"      // too few more members can fail, or the quorum is lost

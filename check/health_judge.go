@@ -23,7 +23,7 @@ func Judge(d diagnosis.Diagnosis, o diagnosis.Survey, t Thresholds) []message.Fi
 // near its threshold does not raise and end it again and again.
 func judge(d diagnosis.Diagnosis, o diagnosis.Survey, t Thresholds,
 	raised func(name message.Code, subject string) message.Severity) []message.Finding {
-	j := &judgement{name: d.Facts.Cluster, Survey: o, t: t, raised: raised, d: d,
+	j := &judgement{name: d.Facts.Cluster, Survey: o, thresholds: t, raised: raised, d: d,
 		hasAskedHosts: d.Facts.Hosts.Access == diagnosis.HostsAsked}
 	j.members()
 	j.quorum()
@@ -40,10 +40,10 @@ func judge(d diagnosis.Diagnosis, o diagnosis.Survey, t Thresholds,
 
 type judgement struct {
 	diagnosis.Survey
-	name     string
-	t        Thresholds
-	raised   func(name message.Code, subject string) message.Severity
-	problems []message.Finding
+	name       string
+	thresholds Thresholds
+	raised     func(name message.Code, subject string) message.Severity
+	problems   []message.Finding
 
 	d             diagnosis.Diagnosis
 	hasAskedHosts bool
@@ -109,7 +109,7 @@ func (j *judgement) database() {
 	for _, m := range j.Members {
 		quota := m.QuotaBytes
 		if quota == 0 {
-			quota = j.t.Quota
+			quota = j.thresholds.Quota
 		}
 		if share := float64(m.DBBytes) / float64(max(quota, 1)); quota > 0 && m.Answered && share > full {
 			full, fullest = share, m
@@ -128,12 +128,12 @@ func (j *judgement) database() {
 			Noting("shows what fills etcd; delete that, or raise --quota-backend-bytes"),
 	}
 	switch {
-	case j.above(full, j.t.DatabaseCritical, message.Critical, ProblemDatabase, ""):
+	case j.above(full, j.thresholds.DatabaseCritical, message.Critical, ProblemDatabase, ""):
 		j.problems = append(j.problems, NewFinding(message.Critical, ProblemDatabase, what, "").Offering(makeRoom...))
-	case j.above(full, j.t.DatabaseWarning, message.Warning, ProblemDatabase, ""):
+	case j.above(full, j.thresholds.DatabaseWarning, message.Warning, ProblemDatabase, ""):
 		j.problems = append(j.problems, NewFinding(message.Warning, ProblemDatabase, what, "").Offering(makeRoom...))
 	}
-	if j.above(loose, j.t.Fragmentation, message.Warning, ProblemFragmentation, "") {
+	if j.above(loose, j.thresholds.Fragmentation, message.Warning, ProblemFragmentation, "") {
 		what := fmt.Sprintf("%.0f %% of the database file of %s is not in use", 100*loose, loosest.Name)
 		unused := NewFinding(message.Warning, ProblemFragmentation, what, "")
 		j.problems = append(j.problems, unused.Offering(message.Run("defrag", j.name)))
@@ -141,7 +141,8 @@ func (j *judgement) database() {
 }
 
 func (j *judgement) member(m diagnosis.ObservedMember) {
-	if m.Answered && !m.Learner && j.above(float64(m.Lag), float64(j.t.Lag), message.Warning, ProblemLag, m.Endpoint) {
+	if m.Answered && !m.Learner && j.above(float64(m.Lag), float64(j.thresholds.Lag), message.Warning, ProblemLag,
+		m.Endpoint) {
 		j.add(message.Warning, ProblemLag, m.Endpoint, fmt.Sprintf("member %s is %d raft entries behind", m.Name, m.Lag),
 			"look at its disk and its network")
 	}
@@ -150,7 +151,7 @@ func (j *judgement) member(m diagnosis.ObservedMember) {
 		if seconds < 0 {
 			seconds, word = -seconds, "behind"
 		}
-		if j.above(seconds, j.t.ClockSkew.Seconds(), message.Warning, ProblemClock, m.Endpoint) {
+		if j.above(seconds, j.thresholds.ClockSkew.Seconds(), message.Warning, ProblemClock, m.Endpoint) {
 			j.add(message.Warning, ProblemClock, m.Endpoint, fmt.Sprintf("the clock of %s is at least %.1f s %s this machine's",
 				m.Name, seconds, word), "check time synchronization on both")
 		}
@@ -168,9 +169,9 @@ func (j *judgement) certificate(whose, subject string, ends time.Time) {
 	left := ends.Sub(j.Time)
 	severity := message.Severity("")
 	switch {
-	case j.t.CertificateCritical > 0 && left <= j.t.CertificateCritical:
+	case j.thresholds.CertificateCritical > 0 && left <= j.thresholds.CertificateCritical:
 		severity = message.Critical
-	case j.t.CertificateWarning > 0 && left <= j.t.CertificateWarning:
+	case j.thresholds.CertificateWarning > 0 && left <= j.thresholds.CertificateWarning:
 		severity = message.Warning
 	default:
 		return

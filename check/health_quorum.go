@@ -125,7 +125,7 @@ func (j *judgement) margin() {
 		return
 	}
 	margin, known := j.Margin()
-	if j.Voters < 3 || margin >= j.t.Margin || j.Unasked > 0 {
+	if j.Voters < 3 || margin >= j.thresholds.Margin || j.Unasked > 0 {
 		return
 	}
 	found, until := fmt.Sprintf("%d of %d voting members are healthy: ", j.Healthy, j.Voters), ""

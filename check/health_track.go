@@ -15,8 +15,8 @@ import (
 // window is the time for which a Tracker counts events, such as changes of the leader.
 const window = time.Hour
 
-// doubtTime is how long a Tracker waits for the stores to show whether a new cluster id is that of a restore.
-const doubtTime = 2 * time.Minute
+// originTimeout is how long a Tracker waits for the stores to show whether a new cluster id is that of a restore.
+const originTimeout = 2 * time.Minute
 
 // askAgainTime is how often a Tracker that reports a new cluster id asks whether a restore was recorded meanwhile.
 const askAgainTime = 30 * time.Second
@@ -33,23 +33,23 @@ var judgedWithoutAnswer = []message.Code{ProblemQuorum, ProblemAccess, ProblemMe
 
 // A Tracker finds problems in a series of observations. [NewTracker] returns one. It is not safe for concurrent use.
 type Tracker struct {
-	name  string
-	t     Thresholds
-	known map[subject]*state
-	order []subject // of known
+	name       string
+	thresholds Thresholds
+	known      map[problemKey]*trackedProblem
+	order      []problemKey // of known
 
-	leader      string      // the last known
-	changes     []time.Time // of the leader, within window
-	clusterID   string
-	doubted     time.Time // since when the origin of another cluster id is unknown, or zero
-	rebuiltAt   time.Time
-	rebuiltWhat string
-	isNewID     bool      // rebuiltWhat is about the cluster id
-	askedAt     time.Time // when the origin of a cluster id was last asked for
-	isRestored  bool      // a restore has ended all that the tracker knew, or had missed, of the cluster before
-	revision    int64
-	term        uint64
-	below       int // observations in a row below these
+	leader       string      // the last known
+	changes      []time.Time // of the leader, within window
+	clusterID    string
+	unknownSince time.Time // since when the origin of another cluster id is unknown, or zero
+	rebuiltAt    time.Time
+	rebuiltWhat  string
+	isNewID      bool      // rebuiltWhat is about the cluster id
+	askedAt      time.Time // when the origin of a cluster id was last asked for
+	isRestored   bool      // a restore has ended all that the tracker knew, or had missed, of the cluster before
+	revision     int64
+	term         uint64
+	below        int // observations in a row below these
 
 	began        time.Time // of the first observation
 	observations int
@@ -58,12 +58,12 @@ type Tracker struct {
 	maintenance time.Time // when it ends; zero: there is none
 }
 
-type subject struct {
+type problemKey struct {
 	name message.Code
 	of   string
 }
 
-type state struct {
+type trackedProblem struct {
 	message.Finding
 	raised bool
 	since  time.Time // of the first observation in a row that shows it
@@ -74,58 +74,59 @@ type state struct {
 // NewTracker returns a tracker for a cluster.
 func NewTracker(name string, t Thresholds) *Tracker {
 	t.Streak = max(t.Streak, 1)
-	return &Tracker{name: name, t: t, known: map[subject]*state{}}
+	return &Tracker{name: name, thresholds: t, known: map[problemKey]*trackedProblem{}}
 }
 
 // Maintain announces maintenance until a time. Until then, the tracker does not report single members that are down
 // while the cluster serves. The zero time ends the maintenance.
-func (k *Tracker) Maintain(until time.Time) { k.maintenance = until }
+func (t *Tracker) Maintain(until time.Time) { t.maintenance = until }
 
 // Replace makes a new cluster id in o no problem if isRestored reports that requorum has given it to the cluster.
-// If that is unknown because of an error, the new id is judged by a later observation, at the latest after doubtTime.
+// If that is unknown because of an error, the new id is judged by a later observation, at the latest after
+// originTimeout.
 //
 // A restore without hosts is recorded only after etcd has started, so Replace also ends a problem that has begun.
-func (k *Tracker) Replace(o diagnosis.Survey, isRestored func(clusterID string) (bool, error)) {
+func (t *Tracker) Replace(o diagnosis.Survey, isRestored func(clusterID string) (bool, error)) {
 	if len(o.ClusterIDs) != 1 {
 		return
 	}
-	doubted := k.doubted
-	k.doubted = time.Time{}
+	unknownSince := t.unknownSince
+	t.unknownSince = time.Time{}
 
-	hasChanged := k.clusterID != "" && k.clusterID != o.ClusterIDs[0]
-	isReported := k.rebuiltWhat != "" && k.isNewID
-	asksAgain := isReported && o.Time.Sub(k.askedAt) >= askAgainTime
+	hasChanged := t.clusterID != "" && t.clusterID != o.ClusterIDs[0]
+	isReported := t.rebuiltWhat != "" && t.isNewID
+	asksAgain := isReported && o.Time.Sub(t.askedAt) >= askAgainTime
 	if !hasChanged && !asksAgain {
 		return
 	}
 
-	k.askedAt = o.Time
+	t.askedAt = o.Time
 	switch restored, err := isRestored(o.ClusterIDs[0]); {
 	case restored:
-		k.clusterID, k.leader, k.revision, k.term, k.below = "", "", 0, 0, 0
-		k.changes, k.rebuiltWhat, k.isRestored = nil, "", true
+		t.clusterID, t.leader, t.revision, t.term, t.below = "", "", 0, 0, 0
+		t.changes, t.rebuiltWhat, t.isRestored = nil, "", true
 	case !hasChanged: // the problem stays
-	case err != nil && doubted.IsZero():
-		k.doubted = o.Time
-	case err != nil && o.Time.Sub(doubted) < doubtTime:
-		k.doubted = doubted
+	case err != nil && unknownSince.IsZero():
+		t.unknownSince = o.Time
+	case err != nil && o.Time.Sub(unknownSince) < originTimeout:
+		t.unknownSince = unknownSince
 	}
 }
 
 // Undecided reports whether a problem with this name may exist although the last call of Add did not return it, because
 // it needs more observations.
-func (k *Tracker) Undecided(name message.Code) bool {
-	knowsWindow := k.isRestored || k.last.Sub(k.began) >= window
-	if k.observations < k.t.Streak || (name == ProblemLeaders || name == ProblemRebuilt) && !knowsWindow {
+func (t *Tracker) Undecided(name message.Code) bool {
+	knowsWindow := t.isRestored || t.last.Sub(t.began) >= window
+	if t.observations < t.thresholds.Streak || (name == ProblemLeaders || name == ProblemRebuilt) && !knowsWindow {
 		return true
 	}
-	return slices.Contains(k.Pending(), name)
+	return slices.Contains(t.Pending(), name)
 }
 
 // Pending returns the problems that the last observation shows, but that need more observations to be raised.
-func (k *Tracker) Pending() (names []message.Code) {
-	for _, s := range k.order {
-		if !k.known[s].raised {
+func (t *Tracker) Pending() (names []message.Code) {
+	for _, s := range t.order {
+		if !t.known[s].raised {
 			names = append(names, s.name)
 		}
 	}
@@ -134,32 +135,32 @@ func (k *Tracker) Pending() (names []message.Code) {
 
 // Add adds an observation with its diagnosis, and returns the open problems, the oldest first. The text of an open
 // problem changes only with its degree, because values change all the time.
-func (k *Tracker) Add(o diagnosis.Survey, d diagnosis.Diagnosis) []message.Finding {
-	if k.observations++; k.observations == 1 {
-		k.began = o.Time
+func (t *Tracker) Add(o diagnosis.Survey, d diagnosis.Diagnosis) []message.Finding {
+	if t.observations++; t.observations == 1 {
+		t.began = o.Time
 	}
-	k.last = o.Time
-	k.remember(o)
-	found := judge(d, o, k.t, func(name message.Code, of string) message.Severity {
-		if s := k.known[subject{name, of}]; s != nil && s.raised {
+	t.last = o.Time
+	t.remember(o)
+	found := judge(d, o, t.thresholds, func(name message.Code, of string) message.Severity {
+		if s := t.known[problemKey{name, of}]; s != nil && s.raised {
 			return s.Severity
 		}
 		return ""
 	})
-	found = append(found, k.past()...)
-	seen := map[subject]bool{}
+	found = append(found, t.past()...)
+	seen := map[problemKey]bool{}
 	for _, p := range found {
-		key := subject{p.Name, p.Subject}
+		key := problemKey{p.Name, p.Subject}
 		seen[key] = true
-		k.present(key, p)
+		t.present(key, p)
 	}
 	answered := o.Answered()
 	var open []message.Finding
-	k.order = slices.DeleteFunc(k.order, func(key subject) bool {
+	t.order = slices.DeleteFunc(t.order, func(key problemKey) bool {
 		if !seen[key] && (answered || slices.Contains(judgedWithoutAnswer, key.name)) {
-			k.absent(key)
+			t.absent(key)
 		}
-		s := k.known[key]
+		s := t.known[key]
 		if s != nil && s.raised {
 			open = append(open, s.Finding)
 		}
@@ -168,19 +169,19 @@ func (k *Tracker) Add(o diagnosis.Survey, d diagnosis.Diagnosis) []message.Findi
 	return open
 }
 
-func (k *Tracker) present(key subject, p message.Finding) {
-	s := k.known[key]
+func (t *Tracker) present(key problemKey, p message.Finding) {
+	s := t.known[key]
 	if s == nil {
-		s = &state{since: k.last}
-		k.known[key] = s
-		k.order = append(k.order, key)
+		s = &trackedProblem{since: t.last}
+		t.known[key] = s
+		t.order = append(t.order, key)
 	}
 	if s.raised {
 		s.streak, s.Fading = 0, p.IsTolerated && !s.IsTolerated
 		switch change := cmp.Or(p.Severity.Rank()-s.Severity.Rank(), p.Degree-s.Degree); {
 		case change == 0 && slices.Equal(p.Members, s.Members):
 			s.better, s.Fading = 0, false
-		case change <= 0 && s.better+1 < k.t.Streak && !slices.Contains(sudden, key.name):
+		case change <= 0 && s.better+1 < t.thresholds.Streak && !slices.Contains(sudden, key.name):
 			s.better++
 		default:
 			s.Finding, s.better = p, 0
@@ -189,84 +190,84 @@ func (k *Tracker) present(key subject, p message.Finding) {
 	}
 	stillMissing := func(name string) bool { return slices.Contains(p.Members, name) }
 	if len(s.Members) > 0 && !slices.ContainsFunc(s.Members, stillMissing) { // other members reboot
-		s.since = k.last
+		s.since = t.last
 	}
 	s.Finding = p
-	if p.IsTolerated && k.t.Reboot > 0 {
-		s.raised, s.streak = k.last.Sub(s.since) >= k.t.Reboot && !k.last.Before(k.maintenance), 0
+	if p.IsTolerated && t.thresholds.Reboot > 0 {
+		s.raised, s.streak = t.last.Sub(s.since) >= t.thresholds.Reboot && !t.last.Before(t.maintenance), 0
 		return
 	}
-	if s.streak++; s.streak >= k.t.Streak || slices.Contains(sudden, key.name) {
+	if s.streak++; s.streak >= t.thresholds.Streak || slices.Contains(sudden, key.name) {
 		s.raised, s.streak = true, 0
 	}
 }
 
-func (k *Tracker) absent(key subject) {
-	s := k.known[key]
+func (t *Tracker) absent(key problemKey) {
+	s := t.known[key]
 	if s.raised {
 		s.streak, s.Fading = s.streak+1, true
 	}
-	if !s.raised || s.streak >= k.t.Streak || slices.Contains(sudden, key.name) {
-		delete(k.known, key)
+	if !s.raised || s.streak >= t.thresholds.Streak || slices.Contains(sudden, key.name) {
+		delete(t.known, key)
 	}
 }
 
 // remember records changes of the leader, and whether another cluster or an older state answers than before.
-func (k *Tracker) remember(o diagnosis.Survey) {
+func (tr *Tracker) remember(o diagnosis.Survey) {
 	if o.LeaderID != "" {
-		if k.leader != "" && k.leader != o.LeaderID {
-			k.changes = append(k.changes, o.Time)
+		if tr.leader != "" && tr.leader != o.LeaderID {
+			tr.changes = append(tr.changes, o.Time)
 		}
-		k.leader = o.LeaderID
+		tr.leader = o.LeaderID
 	}
-	k.changes = slices.DeleteFunc(k.changes, func(t time.Time) bool { return o.Time.Sub(t) >= window })
-	if o.Time.Sub(k.rebuiltAt) >= window {
-		k.rebuiltWhat = ""
+	tr.changes = slices.DeleteFunc(tr.changes, func(t time.Time) bool { return o.Time.Sub(t) >= window })
+	if o.Time.Sub(tr.rebuiltAt) >= window {
+		tr.rebuiltWhat = ""
 	}
-	if len(o.ClusterIDs) != 1 || !k.doubted.IsZero() {
+	if len(o.ClusterIDs) != 1 || !tr.unknownSince.IsZero() {
 		return
 	}
 	id, what := o.ClusterIDs[0], ""
 	now := history.CopyOfSeen(catalog.Seen{ClusterID: id, Revision: o.Revision, RaftTerm: o.RaftTerm})
-	before := history.CopyOfSeen(catalog.Seen{ClusterID: k.clusterID, Revision: k.revision, RaftTerm: k.term})
+	before := history.CopyOfSeen(catalog.Seen{ClusterID: tr.clusterID, Revision: tr.revision, RaftTerm: tr.term})
 	switch r := history.RelateByNumbers(now, before); {
-	case k.clusterID == "":
+	case tr.clusterID == "":
 	case r.Kind == history.OtherCluster:
-		what = fmt.Sprintf("the cluster id changed from %s to %s", k.clusterID, id)
+		what = fmt.Sprintf("the cluster id changed from %s to %s", tr.clusterID, id)
 	case o.Healthy == 0: // a member alone may be behind
 		return
 	case !r.WentBack():
-		k.below = 0
-	case k.below == 0: // perhaps the member that was ahead did not answer this time
-		k.below++
+		tr.below = 0
+	case tr.below == 0: // perhaps the member that was ahead did not answer this time
+		tr.below++
 		return
 	case r.Evidence == history.LowerRevision:
-		what = fmt.Sprintf("the revision has fallen from %d to %d", k.revision, o.Revision)
+		what = fmt.Sprintf("the revision has fallen from %d to %d", tr.revision, o.Revision)
 	default:
-		what = fmt.Sprintf("the raft term has fallen from %d to %d", k.term, o.RaftTerm)
+		what = fmt.Sprintf("the raft term has fallen from %d to %d", tr.term, o.RaftTerm)
 	}
 	if what != "" {
-		k.rebuiltAt, k.rebuiltWhat, k.isNewID = o.Time, what, k.clusterID != id
-		k.revision, k.term, k.below = 0, 0, 0
+		tr.rebuiltAt, tr.rebuiltWhat, tr.isNewID = o.Time, what, tr.clusterID != id
+		tr.revision, tr.term, tr.below = 0, 0, 0
 	}
-	k.clusterID, k.revision, k.term = id, max(k.revision, o.Revision), max(k.term, o.RaftTerm)
+	tr.clusterID, tr.revision, tr.term = id, max(tr.revision, o.Revision), max(tr.term, o.RaftTerm)
 }
 
 // past returns the problems that remember found within the last hour.
-func (k *Tracker) past() []message.Finding {
+func (t *Tracker) past() []message.Finding {
 	var out []message.Finding
-	if n := len(k.changes); k.t.LeaderChanges > 0 && n >= k.t.LeaderChanges {
+	if n := len(t.changes); t.thresholds.LeaderChanges > 0 && n >= t.thresholds.LeaderChanges {
 		out = append(out, NewFinding(message.Warning, ProblemLeaders,
 			fmt.Sprintf("the leader changed %d times within an hour", n),
 			"look for slow disks, a slow network or starved machines in the members' logs"))
 	}
-	if k.rebuiltWhat != "" {
-		what := k.rebuiltWhat + ": etcd was restored or rebuilt, or a different cluster answers"
-		if k.isNewID {
+	if t.rebuiltWhat != "" {
+		what := t.rebuiltWhat + ": etcd was restored or rebuilt, or a different cluster answers"
+		if t.isNewID {
 			what += ". If you have restored it, this warning ends a minute after restore --finish"
 		}
 		out = append(out, NewFinding(message.Warning, ProblemRebuilt, what, "").
-			Offering(message.Run("repair", k.name).OnlyIf("no one has restored it").Noting("compares it with the backups")))
+			Offering(message.Run("repair", t.name).OnlyIf("no one has restored it").Noting("compares it with the backups")))
 	}
 	return out
 }

@@ -19,7 +19,7 @@ func TestNewClusterIDWhileAStoreIsAway(t *testing.T) {
 	}{
 		{away: time.Minute, isRestored: true},
 		{away: time.Minute, want: time.Minute},
-		{away: time.Hour, isRestored: true, want: time.Second + doubtTime},
+		{away: time.Hour, isRestored: true, want: time.Second + originTimeout},
 	} {
 		began, k := time.Now(), NewTracker("dcs", Thresholds{})
 		track(k, diagnosis.Survey{Time: began, ClusterIDs: []string{"a"}})

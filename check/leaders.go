@@ -28,62 +28,62 @@ const (
 
 // checkLeaders adds the scopes without a leader to the diagnosis and to the problems. It waits for an election that
 // may have been under way since begun: a check for at most wait, and a repair unless it has a remedy to apply first.
-func (t Target) checkLeaders(ctx context.Context, c *Result, begun time.Time, wait time.Duration) {
-	client, err := t.Connect(c.healthyEndpoints())
+func (t Target) checkLeaders(ctx context.Context, r *Result, begun time.Time, wait time.Duration) {
+	client, err := t.Connect(r.healthyEndpoints())
 	if err != nil {
-		c.addUnseen("whether Patroni has a leader", ": "+err.Error())
+		r.addUnseen("whether Patroni has a leader", ": "+err.Error())
 		return
 	}
 	defer client.Close()
 
-	hasRemedy := slices.ContainsFunc(c.Diagnosis.Causes, func(c diagnosis.Cause) bool { return c.Remedy != nil })
+	hasRemedy := slices.ContainsFunc(r.Diagnosis.Causes, func(c diagnosis.Cause) bool { return c.Remedy != nil })
 	mayElect := func(l agents.Leaderless) bool {
 		if t.Repair != nil {
 			return !hasRemedy && time.Since(begun) < l.Election
 		}
 		return time.Since(begun) < min(wait, l.Election)
 	}
-	electors := t.Electors(t.readNewestFacts(ctx, c))
+	electors := t.Electors(t.readNewestFacts(ctx, r))
 	found, err := FindLeaderless(ctx, client, electors)
 	if slices.ContainsFunc(found, mayElect) && t.Repair != nil {
-		t.previewAgents(c)
+		t.previewAgents(r)
 	}
 	for slices.ContainsFunc(found, mayElect) && timeout.Sleep(ctx, time.Second) == nil {
 		found, err = FindLeaderless(ctx, client, electors)
 	}
 	if err != nil {
-		c.addUnseen("whether Patroni has a leader", ": "+err.Error())
+		r.addUnseen("whether Patroni has a leader", ": "+err.Error())
 	}
 
 	for _, l := range found {
 		s := diagnosis.LeaderlessScope{Leaderless: l}
 		if l.IsHeld {
-			s.Release = c.adviseRelease()
+			s.Release = r.adviseRelease()
 		}
 		if l.IsOnlyHeld {
-			c.addHeld(s)
+			r.addHeld(s)
 			continue
 		}
-		if l.FirstKey != "" && c.Facts.WentBack == nil {
-			if s.Removal, err = t.findRemoval(ctx, c, l.FirstKey); err != nil {
+		if l.FirstKey != "" && r.Facts.WentBack == nil {
+			if s.Removal, err = t.findRemoval(ctx, r, l.FirstKey); err != nil {
 				s.Why += "; whether it was removed is unknown: " + err.Error()
 			}
 		}
-		c.Facts.Leaderless = append(c.Facts.Leaderless, s)
+		r.Facts.Leaderless = append(r.Facts.Leaderless, s)
 	}
 	if len(found) > 0 {
-		c.Diagnosis = diagnosis.Find(c.Facts)
-		c.addLeaderless()
+		r.Diagnosis = diagnosis.Find(r.Facts)
+		r.addLeaderless()
 	}
 }
 
 // addHeld adds a scope that a restore still holds, unless that restore or a verdict is a problem already.
-func (c *Result) addHeld(s diagnosis.LeaderlessScope) {
+func (r *Result) addHeld(s diagnosis.LeaderlessScope) {
 	isReported := func(f message.Finding) bool {
 		return f.Name == ProblemHeld || f.Name == ProblemAgents && f.Subject == s.Name
 	}
-	if !slices.ContainsFunc(c.Problems, isReported) {
-		c.add(describeHeld(s))
+	if !slices.ContainsFunc(r.Problems, isReported) {
+		r.add(describeHeld(s))
 	}
 }
 
@@ -105,21 +105,21 @@ func JudgeLeaderless(cluster string, s diagnosis.LeaderlessScope) message.Findin
 }
 
 // readNewestFacts returns the facts of the newest backup. They are empty if they cannot be read, as without the key.
-func (t Target) readNewestFacts(ctx context.Context, c *Result) (facts catalog.Facts) {
-	if c.History == nil { // checkBackups reports why
+func (t Target) readNewestFacts(ctx context.Context, r *Result) (facts catalog.Facts) {
+	if r.History == nil { // checkBackups reports why
 		return facts
 	}
 	ctx, cancel := context.WithTimeout(ctx, recallTimeout)
 	defer cancel()
-	newest, exists := catalog.Newest(c.History.Snaps)
+	newest, exists := catalog.Newest(r.History.Snaps)
 	if repo, err := t.Repository(ctx); exists && err == nil {
-		facts, _ = ReadFacts(ctx, repo, c.History, newest)
+		facts, _ = ReadFacts(ctx, repo, r.History, newest)
 	}
 	return facts
 }
 
-func (c *Result) healthyEndpoints() (endpoints []string) {
-	for _, m := range c.Members {
+func (r *Result) healthyEndpoints() (endpoints []string) {
+	for _, m := range r.Members {
 		if m.Healthy {
 			endpoints = append(endpoints, m.Endpoint)
 		}
@@ -146,16 +146,16 @@ func FindLeaderless(ctx context.Context, live agents.Live, electors []agents.Ele
 }
 
 // findRemoval returns the last deletion of a key that the running cluster lacks, or nil if its history shows none.
-func (t Target) findRemoval(ctx context.Context, c *Result, key string) (*diagnosis.Removal, error) {
-	if c.History == nil || len(c.History.Snaps) == 0 || t.Create == nil { // no restore could bring it back
+func (t Target) findRemoval(ctx context.Context, r *Result, key string) (*diagnosis.Removal, error) {
+	if r.History == nil || len(r.History.Snaps) == 0 || t.Create == nil { // no restore could bring it back
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, removalTimeout)
 	defer cancel()
-	finder := t.newFinder(c.History)
+	finder := t.newFinder(r.History)
 	defer finder.Close()
 	finder.Live = func(ctx context.Context) (*history.Source, error) {
-		return history.RunningSource(ctx, func() (*etcd.Client, error) { return t.Connect(c.healthyEndpoints()) })
+		return history.RunningSource(ctx, func() (*etcd.Client, error) { return t.Connect(r.healthyEndpoints()) })
 	}
 
 	newest, err := finder.Resolve(ctx, history.Request{Stored: true})
@@ -174,16 +174,16 @@ func (t Target) findRemoval(ctx context.Context, c *Result, key string) (*diagno
 
 // addLeaderless adds the causes that are about scopes. Each replaces the verdict on its scope, unless that verdict
 // names a loss of data, or the command that ends a hold.
-func (c *Result) addLeaderless() {
-	for _, cause := range c.Diagnosis.Causes {
+func (r *Result) addLeaderless() {
+	for _, cause := range r.Diagnosis.Causes {
 		isUrgent := func(v agents.Verdict) bool {
 			return v.Name == cause.Agent && (v.Verdict == agents.DataLossSuspected || v.Unfinished != "")
 		}
-		if cause.Agent == "" || slices.ContainsFunc(c.Agents, isUrgent) {
+		if cause.Agent == "" || slices.ContainsFunc(r.Agents, isUrgent) {
 			continue
 		}
 		isVerdict := func(f message.Finding) bool { return f.Name == ProblemAgents && f.Subject == cause.Agent }
-		c.Problems = slices.DeleteFunc(c.Problems, isVerdict)
-		c.add(cause.Finding(message.Critical, ProblemAgents).About(cause.Agent))
+		r.Problems = slices.DeleteFunc(r.Problems, isVerdict)
+		r.add(cause.Finding(message.Critical, ProblemAgents).About(cause.Agent))
 	}
 }

@@ -72,34 +72,34 @@ func (t Target) FindLosses(ctx context.Context, repo *repository.Repository, con
 }
 
 // readRecordsAfterBreak returns the records of the agents, or nil if the cluster continues its backups.
-func (t Target) readRecordsAfterBreak(ctx context.Context, c *Result,
+func (t Target) readRecordsAfterBreak(ctx context.Context, r *Result,
 	configured []agents.Configured) map[string][]agents.Record {
 	isBreak := func(f message.Finding) bool { return f.Name == ProblemWentBack || f.Name == ProblemRebuilt }
 	isReporter := func(a agents.Configured) bool { _, reports := a.Agent.(agents.Reporter); return reports }
-	if !slices.ContainsFunc(c.Problems, isBreak) || !slices.ContainsFunc(configured, isReporter) {
+	if !slices.ContainsFunc(r.Problems, isBreak) || !slices.ContainsFunc(configured, isReporter) {
 		return nil
 	}
-	repo, err := t.load(ctx, c)
+	repo, err := t.load(ctx, r)
 	if err != nil { // checkBackups reports it
 		return nil
 	}
-	backup := t.Relate(ctx, c.History, c.Survey.Statuses).Backup
+	backup := t.Relate(ctx, r.History, r.Survey.Statuses).Backup
 	if backup.ID == "" {
 		return nil
 	}
-	return t.readRecords(ctx, c, repo, backup, configured)
+	return t.readRecords(ctx, r, repo, backup, configured)
 }
 
 // readRecords returns what a backup and the changes after it have recorded of the agents. It warns of what it cannot
 // read.
-func (t Target) readRecords(ctx context.Context, c *Result, repo *repository.Repository, backup catalog.Snapshot,
+func (t Target) readRecords(ctx context.Context, r *Result, repo *repository.Repository, backup catalog.Snapshot,
 	configured []agents.Configured) map[string][]agents.Record {
-	facts, errFacts := ReadFacts(ctx, repo, c.History, backup)
+	facts, errFacts := ReadFacts(ctx, repo, r.History, backup)
 	source := history.AgentRecords{Backup: backup, Facts: facts, Create: t.Create}
-	source.Captured = repo.Changes().WithQueue().List(ctx, c.History.Lines, backup.Revision)
+	source.Captured = repo.Changes().WithQueue().List(ctx, r.History.Lines, backup.Revision)
 	records, err := source.Read(ctx, configured)
 	if err = errors.Join(errFacts, err); err != nil {
-		c.add(NewFinding(message.Warning, ProblemAgents, "whether the clients have lost data since backup "+
+		r.add(NewFinding(message.Warning, ProblemAgents, "whether the clients have lost data since backup "+
 			backup.ID+" is unknown: "+err.Error(), ""))
 	}
 	return records

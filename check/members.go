@@ -13,53 +13,53 @@ import (
 )
 
 // checkMembers surveys the cluster. It reports whether any member is healthy.
-func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
+func (t Target) checkMembers(ctx context.Context, r *Result) (serving bool) {
 	depth := hostsInOutage
 	if t.Repair != nil {
 		depth = hostsAlways
 	}
-	if err := t.survey(ctx, c, depth); err != nil {
-		c.addUnusableLogin(err)
+	if err := t.survey(ctx, r, depth); err != nil {
+		r.addUnusableLogin(err)
 		return false
 	}
 	if ctx.Err() != nil {
-		c.Survey = diagnosis.Survey{}
+		r.Survey = diagnosis.Survey{}
 		return false
 	}
 
-	o := &c.Survey
+	o := &r.Survey
 	if t.Restorer == nil && !o.Answered() {
-		o.Recall(t.countStoredVoters(ctx, c))
+		o.Recall(t.countStoredVoters(ctx, r))
 	}
-	c.Members, c.Serving, c.Facts.Kubernetes = append(c.Members, listMembers(*o)...), o.Serving(), t.Kubernetes
+	r.Members, r.Serving, r.Facts.Kubernetes = append(r.Members, listMembers(*o)...), o.Serving(), t.Kubernetes
 	if n := o.Unaskable(); n > 0 {
-		c.addUnseen(fmt.Sprintf("%d of %d voting members", n, o.Voters), ", which listen only on their own machines")
+		r.addUnseen(fmt.Sprintf("%d of %d voting members", n, o.Voters), ", which listen only on their own machines")
 	}
 	return o.Healthy > 0
 }
 
 // hasLostMember reports whether a member that the check has found healthy no longer is.
-func (t Target) hasLostMember(ctx context.Context, c *Result) bool {
-	client, err := t.including(c).Connect(nil)
+func (t Target) hasLostMember(ctx context.Context, r *Result) bool {
+	client, err := t.including(r).Connect(nil)
 	if err != nil {
 		return true
 	}
 	defer client.Close()
 
-	healthy := slices.DeleteFunc(slices.Clone(c.Survey.Statuses), func(s etcd.MemberStatus) bool {
-		return !slices.ContainsFunc(c.Members, func(m Member) bool { return m.Endpoint == s.Endpoint && m.Healthy })
+	healthy := slices.DeleteFunc(slices.Clone(r.Survey.Statuses), func(s etcd.MemberStatus) bool {
+		return !slices.ContainsFunc(r.Members, func(m Member) bool { return m.Endpoint == s.Endpoint && m.Healthy })
 	})
 	hasFailed := func(h etcd.MemberHealth) bool { return !h.OK }
 	return slices.ContainsFunc(client.Only(healthy).Health(ctx), hasFailed) && ctx.Err() == nil
 }
 
 // including returns a target whose clients also reach the members that the check has discovered.
-func (t Target) including(c *Result) Target {
+func (t Target) including(r *Result) Target {
 	connect := t.Connect
 	t.Connect = func(endpoints []string) (*etcd.Client, error) {
 		client, err := connect(endpoints)
 		if err == nil && endpoints == nil {
-			client.Include(c.Survey.Statuses)
+			client.Include(r.Survey.Statuses)
 		}
 		return client, err
 	}
@@ -75,29 +75,29 @@ func listMembers(o diagnosis.Survey) (members []Member) {
 }
 
 // addUnusableLogin adds that no member can be asked, because of a file of the login.
-func (c *Result) addUnusableLogin(err error) {
+func (r *Result) addUnusableLogin(err error) {
 	failure := diagnosis.FailureOf(err)
 	failure.IsRefusal = true
-	c.Facts.Members = []diagnosis.Member{{Name: "the members", Failure: failure}}
+	r.Facts.Members = []diagnosis.Member{{Name: "the members", Failure: failure}}
 
 	expired, isExpired := errors.AsType[*setting.ExpiredError](err)
 	if !isExpired {
-		c.add(findingOfError(message.UnknownSeverity, ProblemAccess, "members", err))
+		r.add(findingOfError(message.UnknownSeverity, ProblemAccess, "members", err))
 		return
 	}
 
 	failure.What, failure.Advice = expired.What, "renew it"
-	cause := diagnosis.Find(c.Facts).Causes[0]
-	c.add(NewFinding(message.Critical, ProblemCertificate, cause.What, "").Offering(cause.Choices()...))
+	cause := diagnosis.Find(r.Facts).Causes[0]
+	r.add(NewFinding(message.Critical, ProblemCertificate, cause.What, "").Offering(cause.Choices()...))
 }
 
 // countStoredVoters returns the number of voters in the newest backup, or 0 if that cannot be read. Those without an
 // endpoint may still serve.
-func (t Target) countStoredVoters(ctx context.Context, c *Result) (voters int) {
-	if _, err := t.load(ctx, c); err != nil {
+func (t Target) countStoredVoters(ctx context.Context, r *Result) (voters int) {
+	if _, err := t.load(ctx, r); err != nil {
 		return 0
 	}
-	manifest, _ := c.History.LatestManifest(ctx) // checkBackups reports what cannot be read
+	manifest, _ := r.History.LatestManifest(ctx) // checkBackups reports what cannot be read
 	for _, m := range manifest.Members {
 		if !m.Learner {
 			voters++

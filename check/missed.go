@@ -15,36 +15,36 @@ import (
 // findMissed sets the missed writes that the cluster lacks in the facts. If the facts have the open writes already,
 // they are not compared again.
 func (t Target) findMissed(ctx context.Context, repo *repository.Repository, finder *history.Finder,
-	h history.Continuity, c *Result) {
+	h history.Continuity, r *Result) {
 	if !missed.IsOwnHistory(h, finder.Lines) {
 		return
 	}
 
 	open, err := missed.Read(ctx, repo, finder.History, h)
-	if !slices.EqualFunc(open, c.Facts.Missed, func(a, b history.MissedWrites) bool { return a.ID() == b.ID() }) {
+	if !slices.EqualFunc(open, r.Facts.Missed, func(a, b history.MissedWrites) bool { return a.ID() == b.ID() }) {
 		comparer := missed.Comparer{Cluster: t.ConfiguredCluster, Agents: t.Agents, Settles: t.Settles}
-		c.Facts.Missed = comparer.Compare(ctx, repo, finder, open)
+		r.Facts.Missed = comparer.Compare(ctx, repo, finder, open)
 	}
-	c.isSearchCut = c.isSearchCut || err != nil
+	r.isSearchCut = r.isSearchCut || err != nil
 
 	switch {
 	case err == nil && h.Line.Sight != nil: // this was the comparison of the rebuilt cluster
-		c.Facts.Stores.Unproven = ""
+		r.Facts.Stores.Unproven = ""
 	case err != nil && finder.Unlisted() == nil: // a store that does not answer is reported once, with the backups
-		c.Facts.Stores.Unproven = "the captured changes from before a restore cannot be listed"
-		c.add(findingOfError(message.UnknownSeverity, ProblemStores, "changes from before a restore", err))
+		r.Facts.Stores.Unproven = "the captured changes from before a restore cannot be listed"
+		r.add(findingOfError(message.UnknownSeverity, ProblemStores, "changes from before a restore", err))
 	}
 }
 
 // findEmptyStores adds the stores that only seem to be back, because a restore has written to their mount points.
-func (t Target) findEmptyStores(ctx context.Context, repo *repository.Repository, lines []catalog.Line, c *Result) {
-	c.Facts.EmptyStores = history.FindEmptyStores(ctx, repo, lines)
-	for _, e := range c.Facts.EmptyStores {
-		c.Facts.Stores.Unseen = append(c.Facts.Stores.Unseen, e.String())
+func (t Target) findEmptyStores(ctx context.Context, repo *repository.Repository, lines []catalog.Line, r *Result) {
+	r.Facts.EmptyStores = history.FindEmptyStores(ctx, repo, lines)
+	for _, e := range r.Facts.EmptyStores {
+		r.Facts.Stores.Unseen = append(r.Facts.Stores.Unseen, e.String())
 	}
 
 	if t.Repair == nil { // a repair prints all that was not compared
-		c.add(judgeEmptyStores(c.Facts)...)
+		r.add(judgeEmptyStores(r.Facts)...)
 	}
 }
 

@@ -61,7 +61,7 @@ func (t Target) Readiness(ctx context.Context, a Attempt) (*diagnosis.Readiness,
 		return r, nil
 	}
 	h := history.Load(ctx, repo) // the planner reports stores that do not answer
-	t.Glance(ctx, repo, h).AddTo(ctx, r)
+	t.ReadinessProbe(ctx, repo, h).AddTo(ctx, r)
 	restore.TryReadiness(ctx, options, a.LacksLogin, r)
 	if why, isKnown := t.explainUntriedHosts(); isKnown && len(options.Members) == 0 && a.NoMembers == nil {
 		for _, s := range []diagnosis.Subject{diagnosis.SubjectHosts, diagnosis.SubjectClients} {
@@ -92,13 +92,14 @@ func (a Attempt) replacePaths(r *diagnosis.Readiness) {
 	}
 }
 
-// Glance returns the checks of readiness that need no login. It asks the cluster for its members.
-func (t Target) Glance(ctx context.Context, repo *repository.Repository, h *history.History) diagnosis.ReadinessProbe {
+// ReadinessProbe returns the checks of readiness that need no login. It asks the cluster for its members.
+func (t Target) ReadinessProbe(ctx context.Context, repo *repository.Repository, h *history.History,
+) diagnosis.ReadinessProbe {
 	g := diagnosis.ReadinessProbe{Repository: repo, History: h, Configured: t.Members}
 	if len(t.Members) == 0 {
 		return g
 	}
-	ctx, cancel := context.WithTimeout(ctx, electionPatience)
+	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
 	if client, err := t.Connect(nil); err == nil { // else the list is unknown
 		defer client.Close()
@@ -109,7 +110,7 @@ func (t Target) Glance(ctx context.Context, repo *repository.Repository, h *hist
 	return g
 }
 
-// LastReadiness returns the stored result, with the failures that a glance shows now. With an error, a newer result
+// LastReadiness returns the stored result, with the failures that a probe shows now. With an error, a newer result
 // can exist.
 func (t Target) LastReadiness(ctx context.Context, g diagnosis.ReadinessProbe) (*diagnosis.Readiness, error) {
 	known := history.HoldingsOf(g.Repository.Stores(), g.History.Snaps, nil).Names(history.StoreKnown)

@@ -82,7 +82,7 @@ type Capture struct {
 type Problems []message.Finding
 
 // MarshalJSON implements [json.Marshaler].
-func (all Problems) MarshalJSON() ([]byte, error) {
+func (ps Problems) MarshalJSON() ([]byte, error) {
 	type view struct {
 		Severity message.Severity `json:"severity"`
 		Name     message.Code     `json:"name"` // see docs/alerts.md
@@ -91,16 +91,16 @@ func (all Problems) MarshalJSON() ([]byte, error) {
 		Offer    *message.Offer   `json:"choices,omitempty"`
 		IsRemedy bool             `json:"repair_runs_first_choice,omitempty"`
 	}
-	return message.MarshalViews(all, func(f message.Finding) view {
+	return message.MarshalViews(ps, func(f message.Finding) view {
 		return view{f.Severity, f.Name, f.What, f.Advice, f.Offer, f.IsRemedy && f.Offer != nil}
 	})
 }
 
-func (c *Result) add(problems ...message.Finding) { c.Problems = append(c.Problems, problems...) }
+func (r *Result) add(problems ...message.Finding) { r.Problems = append(r.Problems, problems...) }
 
 // warn adds a warning that commands answer.
-func (c *Result) warn(name message.Code, what string, choices ...message.Choice) {
-	c.add(warning(name, what, choices...))
+func (r *Result) warn(name message.Code, what string, choices ...message.Choice) {
+	r.add(warning(name, what, choices...))
 }
 
 func warning(name message.Code, what string, choices ...message.Choice) message.Finding {
@@ -108,56 +108,56 @@ func warning(name message.Code, what string, choices ...message.Choice) message.
 }
 
 // finish sorts the problems, the worst first, and sets First and OK. command is as in [Target].
-func (c *Result) finish(command string) {
-	slices.SortStableFunc(c.Problems, func(a, b message.Finding) int { return b.Severity.Rank() - a.Severity.Rank() })
-	for i, f := range c.Problems {
+func (r *Result) finish(command string) {
+	slices.SortStableFunc(r.Problems, func(a, b message.Finding) int { return b.Severity.Rank() - a.Severity.Rank() })
+	for i, f := range r.Problems {
 		if f.Offer != nil { // advice must work as it is printed
-			c.Problems[i].Advise(f.Offer.Through(command).Choices...)
+			r.Problems[i].Advise(f.Offer.Through(command).Choices...)
 		}
-		c.First = cmp.Or(c.First, f.First)
+		r.First = cmp.Or(r.First, f.First)
 	}
-	c.OK = c.Worst() == ""
+	r.OK = r.Worst() == ""
 }
 
 // Worst returns the highest severity, or "" without problems.
-func (c *Result) Worst() message.Severity { return WorstSeverity(c.Problems) }
+func (r *Result) Worst() message.Severity { return WorstSeverity(r.Problems) }
 
 // DescribeMembers returns how many voting members are healthy, and how many learners there are. It leaves out the
 // members that listen only on their own machines.
-func (c *Result) DescribeMembers() string {
-	if len(c.Survey.Members) == 0 {
+func (r *Result) DescribeMembers() string {
+	if len(r.Survey.Members) == 0 {
 		return "no member was asked"
 	}
-	voters, learners, silent := c.Survey.Voters-c.Survey.Unaskable(), 0, 0
-	for _, m := range c.Survey.Distinct() {
+	voters, learners, unanswered := r.Survey.Voters-r.Survey.Unaskable(), 0, 0
+	for _, m := range r.Survey.Distinct() {
 		if m.Learner && m.Answered { // no learner can answer the read that shows a healthy member
 			learners++
 		} else if m.Learner {
-			silent++
+			unanswered++
 		}
 	}
-	if c.Survey.Healthy == 0 && c.Serving != decide.QuorumNo {
-		return fmt.Sprintf("health of %s unknown", catalog.Count(voters+learners+silent, "member"))
+	if r.Survey.Healthy == 0 && r.Serving != decide.QuorumNo {
+		return fmt.Sprintf("health of %s unknown", catalog.Count(voters+learners+unanswered, "member"))
 	}
-	text := fmt.Sprintf("%d of %d members healthy", c.Survey.Healthy, voters)
+	text := fmt.Sprintf("%d of %d members healthy", r.Survey.Healthy, voters)
 	if learners > 0 {
 		text += ", and " + catalog.Count(learners, "learner")
 	}
-	if silent > 0 {
-		text += ", and " + catalog.Count(silent, "learner") + " without an answer"
+	if unanswered > 0 {
+		text += ", and " + catalog.Count(unanswered, "learner") + " without an answer"
 	}
 	return text
 }
 
 // HasAllStored reports whether the stores have all changes that the members had when they were asked.
-func (c *Result) HasAllStored() bool {
-	return c.Capture != nil && c.Survey.Answered() && !c.Capture.StoredUntil.Before(c.Survey.Time)
+func (r *Result) HasAllStored() bool {
+	return r.Capture != nil && r.Survey.Answered() && !r.Capture.StoredUntil.Before(r.Survey.Time)
 }
 
 // Critical returns the problems with which etcd itself is not healthy, or may not be. Those of its backups and agents
 // do not count.
-func (c *Result) Critical() (problems []message.Finding) {
-	for _, p := range c.Problems {
+func (r *Result) Critical() (problems []message.Finding) {
+	for _, p := range r.Problems {
 		isOfStores := slices.Contains([]message.Code{ProblemRPO, ProblemStores, ProblemTampered, ProblemCapture,
 			ProblemAgents, ProblemNotReady, ProblemTwoWriters}, p.Name)
 		if p.Name == ProblemAccess || p.Severity == message.Critical && !isOfStores {

@@ -27,18 +27,18 @@ const (
 
 // FindServices returns the recent traces of services in the stores, oldest first: captured changes or, in an idle
 // cluster, the hourly records. c has the members.
-func (t Target) FindServices(ctx context.Context, c *Result) (seen []archive.Sighting) {
-	repo, err := t.load(ctx, c)
+func (t Target) FindServices(ctx context.Context, res *Result) (seen []archive.Sighting) {
+	repo, err := t.load(ctx, res)
 	if err != nil {
 		return nil
 	}
 
 	var revision int64
-	for _, m := range c.Members {
+	for _, m := range res.Members {
 		revision = max(revision, m.Revision)
 	}
 	if t.Capture > 0 && revision > 0 {
-		listed := repo.Changes().List(ctx, c.History.Lines, max(0, revision-recentRevision))
+		listed := repo.Changes().List(ctx, res.History.Lines, max(0, revision-recentRevision))
 		seen = listed.FindMachines(ctx, time.Now().Add(-changesSince))
 	}
 
@@ -64,9 +64,9 @@ func sinceLastChoice(lines []catalog.Line, seen []archive.Sighting) []archive.Si
 	return seen
 }
 
-// findRivals returns the last two machines if their services work side by side. A service that was moved has all of its
-// traces before those of its successor. seen is sorted by time.
-func findRivals(seen []archive.Sighting) (first, second string) {
+// findConcurrentServices returns the last two machines if their services work side by side. A service that was moved
+// has all of its traces before those of its successor. seen is sorted by time.
+func findConcurrentServices(seen []archive.Sighting) (first, second string) {
 	var turns []string
 	for _, s := range seen {
 		turns = append(turns, s.Machine)
@@ -81,35 +81,35 @@ func findRivals(seen []archive.Sighting) (first, second string) {
 }
 
 // checkService adds the problems of the service's set-up.
-func (t Target) checkService(ctx context.Context, c *Result) {
+func (t Target) checkService(ctx context.Context, r *Result) {
 	if len(t.AwaitedFiles) > 0 {
-		c.warn(switchedOff, "alerts or heartbeats are not sent without "+strings.Join(t.AwaitedFiles, ", "),
+		r.warn(switchedOff, "alerts or heartbeats are not sent without "+strings.Join(t.AwaitedFiles, ", "),
 			message.Run("check", t.Name).After("put each file back, so that the service can read it"))
 	}
 	for _, what := range t.SwitchedOff {
-		c.warn(switchedOff, what+": switched off since the configuration was recovered, because a secret was missing",
+		r.warn(switchedOff, what+": switched off since the configuration was recovered, because a secret was missing",
 			message.Run("check", t.Name).After("move that setting from the comment at the end of the configuration into "+
 				"its section, supply its secret, and restart the service; or delete the comment to give it up"))
 	}
 
-	isInHurry := t.Repair != nil || len(c.Facts.Stores.Unseen) > 0 // a silent store would be waited for again
+	isInHurry := t.Repair != nil || len(r.Facts.Stores.Unseen) > 0 // a silent store would be waited for again
 	if isInHurry {
 		return
 	}
 
 	if t.HasOneService {
-		t.checkRivals(ctx, c)
+		t.checkRivals(ctx, r)
 	}
 }
 
 // checkRivals warns if the services of two machines work for the cluster.
-func (t Target) checkRivals(ctx context.Context, c *Result) {
-	seen := t.FindServices(ctx, c)
+func (t Target) checkRivals(ctx context.Context, r *Result) {
+	seen := t.FindServices(ctx, r)
 	if len(seen) == 0 {
 		return
 	}
-	if first, second := findRivals(sinceLastChoice(c.History.Lines, seen)); first != "" {
-		c.warn(twoServices, "the services on "+first+" and "+second+" both work for this cluster, and send each alert twice",
+	if first, second := findConcurrentServices(sinceLastChoice(r.History.Lines, seen)); first != "" {
+		r.warn(twoServices, "the services on "+first+" and "+second+" both work for this cluster, and send each alert twice",
 			message.Run("check", t.Name).After("stop one of them, as with systemctl disable --now requorum"))
 	}
 }

@@ -17,7 +17,7 @@ func TestFindRivals(t *testing.T) {
 		for i, name := range machines {
 			seen = append(seen, archive.Sighting{Machine: string(name), Time: time.Unix(int64(i), 0)})
 		}
-		if first, second := findRivals(seen); first+second != want {
+		if first, second := findConcurrentServices(seen); first+second != want {
 			t.Errorf("after %s, the rivals are %q and %q", machines, first, second)
 		}
 	}

@@ -14,8 +14,8 @@ import (
 
 // addFreeSpace adds the free space of the members on this machine, unless the hosts were asked. etcd does not report
 // it, and a healthy cluster needs no login, so that of the others is named as unseen.
-func (t Target) addFreeSpace(ctx context.Context, c *Result) {
-	if c.Facts.Hosts.Access == diagnosis.HostsAsked || t.Repair != nil {
+func (t Target) addFreeSpace(ctx context.Context, res *Result) {
+	if res.Facts.Hosts.Access == diagnosis.HostsAsked || t.Repair != nil {
 		return
 	}
 	var configured []hostapi.Placed
@@ -31,9 +31,9 @@ func (t Target) addFreeSpace(ctx context.Context, c *Result) {
 		}
 	}
 	var unseen []string
-	for i, m := range c.Facts.Members {
+	for i, m := range res.Facts.Members {
 		if machine := local[m.Name]; machine.Free != nil {
-			c.Facts.Members[i].Machine = &machine
+			res.Facts.Members[i].Machine = &machine
 		} else if m.Answer == diagnosis.Serves && m.Failure == nil {
 			unseen = append(unseen, m.Name)
 		}
@@ -53,10 +53,10 @@ func (t Target) addFreeSpace(ctx context.Context, c *Result) {
 	}
 
 	where := strings.Join(unseen, ", ")
-	if len(c.Facts.Members) == 1 { // its name is often "default", like that of a cluster
+	if len(res.Facts.Members) == 1 { // its name is often "default", like that of a cluster
 		where = "etcd's machine"
 	}
-	c.addUnseen("the free disk space of "+where, " ("+next+")")
+	res.addUnseen("the free disk space of "+where, " ("+next+")")
 }
 
 // readFreeSpace returns this machine with the fullest of some directories. Free is nil if none can be read.
@@ -74,24 +74,24 @@ func readFreeSpace(dirs ...string) (m decide.Machine) {
 }
 
 // addUnseen adds what was not examined. why continues that phrase, and begins with its punctuation.
-func (c *Result) addUnseen(what, why string) {
-	c.UnseenParts = append(c.UnseenParts, what)
-	c.Unseen = strings.TrimPrefix(c.Unseen+"; "+what+why, "; ")
+func (r *Result) addUnseen(what, why string) {
+	r.UnseenParts = append(r.UnseenParts, what)
+	r.Unseen = strings.TrimPrefix(r.Unseen+"; "+what+why, "; ")
 }
 
 // checkSpool adds a problem if the database of a member does not fit into the spool of this machine.
-func (t Target) checkSpool(c *Result) {
+func (t Target) checkSpool(r *Result) {
 	if t.CheckRoom == nil {
 		return
 	}
 
 	var size int64
-	for _, m := range c.Members {
+	for _, m := range r.Members {
 		size = max(size, m.DBBytes)
 	}
 
 	err := t.CheckRoom(size)
 	if err != nil {
-		c.warn(ProblemDiskFull, "a backup or a restore from this machine would fail: "+err.Error())
+		r.warn(ProblemDiskFull, "a backup or a restore from this machine would fail: "+err.Error())
 	}
 }

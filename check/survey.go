@@ -18,21 +18,21 @@ import (
 // This file decides how deep a check surveys the cluster.
 
 const (
-	// electionPatience is how long members that run without a leader may be electing one. It is longer than etcd's
+	// electionTimeout is how long members that run without a leader may be electing one. It is longer than etcd's
 	// election timeout, 1 s unless configured.
-	electionPatience = 5 * time.Second
+	electionTimeout = 5 * time.Second
 	// HostPatience limits the wait for the members' own hosts, which may be unreachable.
 	HostPatience = 40 * time.Second
-	// repairPatience replaces it with [Target].Repair. It leaves time for an election after a host has used its part.
-	repairPatience = 3 * time.Minute
+	// repairHostsTimeout replaces it with [Target].Repair. It leaves time for an election after a host has used its part.
+	repairHostsTimeout = 3 * time.Minute
 )
 
-// A depth is when a survey includes the hosts, their disks and the agents.
-type depth int
+// A surveyDepth is when a survey includes the hosts, their disks and the agents.
+type surveyDepth int
 
 const (
-	hostsNever    depth = iota
-	hostsInOutage       // if a member is stopped, or none serves
+	hostsNever    surveyDepth = iota
+	hostsInOutage             // if a member is stopped, or none serves
 	hostsAlways
 )
 
@@ -50,7 +50,7 @@ func (t Target) CheckMembers(ctx context.Context) (*Result, error) {
 }
 
 // survey sets c.Survey. It returns an error if no member can be asked, because of a file of the login.
-func (t Target) survey(ctx context.Context, c *Result, d depth) error {
+func (t Target) survey(ctx context.Context, r *Result, d surveyDepth) error {
 	client, err := t.Connect(nil)
 	if err != nil {
 		return err
@@ -59,19 +59,19 @@ func (t Target) survey(ctx context.Context, c *Result, d depth) error {
 	endpoints := client.Endpoints()
 
 	if d == hostsAlways {
-		t.surveyHosts(ctx, c, endpoints)
+		t.surveyHosts(ctx, r, endpoints)
 	}
-	if len(c.Survey.Members) > 0 {
+	if len(r.Survey.Members) > 0 {
 		return nil
 	}
 
-	hosts := c.Survey.Hosts
-	c.Survey = t.surveyMembers(ctx, client, d == hostsInOutage && t.Restorer != nil)
-	c.Survey.Hosts = hosts
+	hosts := r.Survey.Hosts
+	r.Survey = t.surveyMembers(ctx, client, d == hostsInOutage && t.Restorer != nil)
+	r.Survey.Hosts = hosts
 	isStopped := func(m diagnosis.ObservedMember) bool { return m.Answer() == diagnosis.Closed }
-	isOutage := c.Survey.Serving() != decide.QuorumYes || slices.ContainsFunc(c.Survey.Members, isStopped)
+	isOutage := r.Survey.Serving() != decide.QuorumYes || slices.ContainsFunc(r.Survey.Members, isStopped)
 	if d == hostsInOutage && isOutage {
-		t.surveyHosts(ctx, c, endpoints)
+		t.surveyHosts(ctx, r, endpoints)
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ func (t Target) surveyMembers(ctx context.Context, client *etcd.Client, hostsFol
 
 	for {
 		o := diagnosis.Ask(ctx, client, time.Now()).Complete(ctx, client, details())
-		if hostsFollow || !o.Electing() || o.Time.Sub(first) > electionPatience || timeout.Sleep(ctx, time.Second) != nil {
+		if hostsFollow || !o.Electing() || o.Time.Sub(first) > electionTimeout || timeout.Sleep(ctx, time.Second) != nil {
 			return t.compareMembers(ctx, client, o)
 		}
 	}
@@ -106,31 +106,31 @@ func (t Target) compareMembers(ctx context.Context, client *etcd.Client, o diagn
 }
 
 // surveyHosts surveys the cluster with its hosts, in a limited time. If that fails, c.Survey only gets the reason.
-func (t Target) surveyHosts(ctx context.Context, c *Result, endpoints []string) {
+func (t Target) surveyHosts(ctx context.Context, r *Result, endpoints []string) {
 	if t.Restorer == nil {
-		c.Survey.Hosts.Hosts = diagnosis.Hosts{Access: diagnosis.NoMembers, Distribution: t.Distribution}
+		r.Survey.Hosts.Hosts = diagnosis.Hosts{Access: diagnosis.NoMembers, Distribution: t.Distribution}
 		return
 	}
 	limit := HostPatience
 	if t.Repair != nil {
-		limit = repairPatience
+		limit = repairHostsTimeout
 	}
 	ctx, cancel := timeout.Limit(ctx, limit, fmt.Errorf("hosts and stores have not answered within %s", limit))
 	defer cancel()
-	if err := t.surveyAsRestore(ctx, c, endpoints); err != nil {
-		c.Survey.Hosts.Hosts = diagnosis.Hosts{Access: diagnosis.HostsFail, Why: err.Error()}
+	if err := t.surveyAsRestore(ctx, r, endpoints); err != nil {
+		r.Survey.Hosts.Hosts = diagnosis.Hosts{Access: diagnosis.HostsFail, Why: err.Error()}
 		return
 	}
 	if t.Agents != nil {
 		if _, err := t.Agents(); err != nil { // they were not asked; a restore reports why
-			c.Survey.Hosts.Agents.Promote, c.Survey.Hosts.Agents.PrimariesWait = true, false
+			r.Survey.Hosts.Agents.Promote, r.Survey.Hosts.Agents.PrimariesWait = true, false
 		}
 	}
 }
 
 // surveyAsRestore sets c.Survey to the survey of a restore, and keeps the history that the restore has loaded. Earlier
 // answers of the endpoints stay unless a member has recovered since, because they were waited for to the end.
-func (t Target) surveyAsRestore(ctx context.Context, c *Result, endpoints []string) error {
+func (t Target) surveyAsRestore(ctx context.Context, res *Result, endpoints []string) error {
 	r, err := t.Restorer(ctx)
 	if err != nil {
 		return err
@@ -146,14 +146,14 @@ func (t Target) surveyAsRestore(ctx context.Context, c *Result, endpoints []stri
 	peeking, stopPeeking := context.WithCancel(ctx)
 	defer stopPeeking()
 	details := sync.OnceValue(func() diagnosis.Details { return diagnosis.ReadDetails(peeking, client, time.Now()) })
-	isFirst := len(c.Survey.Members) == 0
+	isFirst := len(res.Survey.Members) == 0
 	if isFirst {
 		reading.Go(func() { details() })
 	}
 
 	complete := func(o diagnosis.Survey) diagnosis.Survey {
-		if !isFirst && o.Healthy <= c.Survey.Healthy {
-			return c.Survey
+		if !isFirst && o.Healthy <= res.Survey.Healthy {
+			return res.Survey
 		}
 		if o.IsCut {
 			stopPeeking()
@@ -165,9 +165,9 @@ func (t Target) surveyAsRestore(ctx context.Context, c *Result, endpoints []stri
 	if err != nil {
 		return err
 	}
-	if repo, ok := r.Repository.(*repository.Repository); ok && c.repo == nil {
-		c.keepHistory(repo, stored)
+	if repo, ok := r.Repository.(*repository.Repository); ok && res.repo == nil {
+		res.keepHistory(repo, stored)
 	}
-	c.Survey = found
+	res.Survey = found
 	return nil
 }

@@ -162,17 +162,17 @@ func FindRecord(ctx context.Context, repo *repository.Repository, id string) (
 	if i := slices.IndexFunc(restores, func(r catalog.Run) bool { return r.ID == id }); i >= 0 {
 		return restores[i], DescribeUnproven(restores[i], restores, nil), restores[i : i+1], nil
 	}
-	doubts, errDoubts := repo.Doubts(ctx, time.Time{})
-	if i := slices.IndexFunc(doubts, func(r catalog.Run) bool { return r.ID == id || r.Snapshot == id }); i >= 0 {
-		run, open = doubts[i], Suspicion(doubts[i])
-		for _, r := range doubts {
+	suspicions, errSuspicions := repo.Doubts(ctx, time.Time{})
+	if i := slices.IndexFunc(suspicions, func(r catalog.Run) bool { return r.ID == id || r.Snapshot == id }); i >= 0 {
+		run, open = suspicions[i], Suspicion(suspicions[i])
+		for _, r := range suspicions {
 			if r.Acknowledged == nil && Suspicion(r) == open {
 				covered = append(covered, r)
 			}
 		}
 		return run, open, covered, nil
 	}
-	if err := errors.Join(errRestores, errDoubts); err != nil {
+	if err := errors.Join(errRestores, errSuspicions); err != nil {
 		return run, "", nil, err
 	}
 	return run, "", nil, ErrNoRecord

@@ -10,9 +10,9 @@ import (
 	"github.com/requorum/requorum/internal/timeout"
 )
 
-// A background repeats a slow part of check beside the observations, and keeps its last problems. One goroutine calls
-// its methods.
-type background struct {
+// A backgroundCheck repeats a slow part of check beside the observations, and keeps its last problems. One goroutine
+// calls its methods.
+type backgroundCheck struct {
 	pause time.Duration // between two rounds
 
 	cancel    context.CancelFunc
@@ -21,11 +21,11 @@ type background struct {
 	found     atomic.Pointer[[]message.Finding]
 }
 
-// A round returns the open problems, and whether it needs no repetition.
-type round func(context.Context) (found []message.Finding, isLast bool)
+// A checkRound returns the open problems, and whether it needs no repetition.
+type checkRound func(context.Context) (found []message.Finding, isLast bool)
 
 // restart ends the current rounds, and begins others. They outlast ctx, until stop is called.
-func (b *background) restart(ctx context.Context, next round) {
+func (b *backgroundCheck) restart(ctx context.Context, next checkRound) {
 	b.stop()
 	ctx, b.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	b.isRunning.Store(true)
@@ -44,7 +44,7 @@ func (b *background) restart(ctx context.Context, next round) {
 }
 
 // stop ends the rounds, and waits for them.
-func (b *background) stop() {
+func (b *backgroundCheck) stop() {
 	if b.cancel != nil {
 		b.cancel()
 		b.running.Wait()
@@ -52,7 +52,7 @@ func (b *background) stop() {
 }
 
 // problems returns the result of the last round, which the caller must not change.
-func (b *background) problems() []message.Finding {
+func (b *backgroundCheck) problems() []message.Finding {
 	if found := b.found.Load(); found != nil {
 		return *found
 	}

@@ -20,28 +20,28 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// capturePatience is how long capture may need after its start, beyond two intervals, before the RPO counts.
-const capturePatience = 30 * time.Second
+// captureGrace is how long capture may need after its start, beyond two intervals, before the RPO counts.
+const captureGrace = 30 * time.Second
 
 // capture is a [capturer].
-func (c clusterWork) capture(ctx context.Context, service captureHooks) {
-	name, interval := c.Config.Name, time.Duration(c.Config.Capture)
-	log := c.program.Log.With("cluster", name)
-	alert := captureAlert{cluster: name, began: time.Now(), patience: max(3*interval, time.Minute)}
+func (cw clusterWork) capture(ctx context.Context, service captureHooks) {
+	name, interval := cw.Config.Name, time.Duration(cw.Config.Capture)
+	log := cw.program.Log.With("cluster", name)
+	alert := captureAlert{cluster: name, began: time.Now(), grace: max(3*interval, time.Minute)}
 	capture.Run(ctx, capture.Options{
-		Interval: interval, Repository: c.Repository, Machine: c.program.Host, Log: log,
+		Interval: interval, Repository: cw.Repository, Machine: cw.program.Host, Log: log,
 		Backup: service.Backup, Tried: service.Tried, StoreIsBack: service.StoreIsBack,
-		Queue: archive.QueueIn(c.Spool.Dir, c.Config.QueueName()), Listed: c.listed,
-		Connect: func() (*etcd.Client, error) { return c.Check.Connect(nil) },
+		Queue: archive.QueueIn(cw.Spool.Dir, cw.Config.QueueName()), Listed: cw.listed,
+		Connect: func() (*etcd.Client, error) { return cw.Check.Connect(nil) },
 		WentBack: func(ctx context.Context, client *etcd.Client, fall catalog.Seen) error {
 			statuses, err := client.Status(ctx)
-			w := watcher{client: client, repo: c.Repository, histories: c.histories, log: log, fall: fall}
+			w := watcher{client: client, repo: cw.Repository, histories: cw.histories, log: log, fall: fall}
 			if w.compareHistory(ctx, &diagnosis.Survey{Statuses: statuses, Time: fall.Time}); !w.fall.Time.IsZero() {
-				if h := c.histories.load(ctx); len(h.Snaps) > 0 || h.SnapsErr != nil {
+				if h := cw.histories.load(ctx); len(h.Snaps) > 0 || h.SnapsErr != nil {
 					err = errors.New("that is not recorded in a store yet")
 				}
 			}
-			c.wentBack.Store(true)
+			cw.wentBack.Store(true)
 			return err
 		},
 		Report: func(s capture.Status) {
@@ -68,9 +68,9 @@ func lockProblems(s capture.Status) []message.Finding {
 // A captureAlert reports the stores that are behind. Its words stay while the stores do, because each attempt can fail
 // with another key or request id, and new words are a new message.
 type captureAlert struct {
-	cluster  string
-	began    time.Time
-	patience time.Duration
+	cluster string
+	began   time.Time
+	grace   time.Duration
 
 	behind []string
 	what   string
@@ -83,7 +83,7 @@ func (a *captureAlert) judge(s capture.Status, now time.Time) []message.Finding 
 	since, cause := now, check.ProblemQuorum
 	for _, store := range s.Stores {
 		stored := slices.MaxFunc([]time.Time{store.Stored, a.began}, time.Time.Compare)
-		if now.Sub(stored) < a.patience {
+		if now.Sub(stored) < a.grace {
 			continue
 		}
 		behind, obstacle = append(behind, store.Name), cmp.Or(obstacle, store.Obstacle)
@@ -112,7 +112,7 @@ func (a *captureAlert) judge(s capture.Status, now time.Time) []message.Finding 
 		a.outage = now
 	} else { // after an outage, capture may need a backup first
 		_, reason := classify(obstacle)
-		p.Fading = reason == other && now.Sub(a.outage) < a.patience
+		p.Fading = reason == other && now.Sub(a.outage) < a.grace
 	}
 	return []message.Finding{p.Offering(message.Run("check", a.cluster))}
 }
@@ -131,11 +131,11 @@ func (s *server) deliverRegularly(ctx context.Context) {
 }
 
 // joinChanges joins the small objects of a cluster without a retention.
-func (c clusterWork) joinChanges(ctx context.Context, _ *slog.Logger, _ string) (_ CaptureReport, err error) {
-	for _, store := range c.Repository.Stores() {
-		listed := c.Repository.Changes().In(store).ListOutline(ctx, nil) // the service reports a store that is away
+func (cw clusterWork) joinChanges(ctx context.Context, _ *slog.Logger, _ string) (_ JobReport, err error) {
+	for _, store := range cw.Repository.Stores() {
+		listed := cw.Repository.Changes().In(store).ListOutline(ctx, nil) // the service reports a store that is unreachable
 		_, joinErr := archive.Retention{Listing: listed, Keep: archive.Forever}.Apply(ctx, false)
 		err = errors.Join(err, joinErr)
 	}
-	return CaptureReport{}, err
+	return JobReport{}, err
 }

@@ -17,7 +17,7 @@ import (
 // A store that is behind is one problem with the same words, whatever its answers are, and ends when it has caught up.
 func TestCaptureAlert(t *testing.T) {
 	began := time.Now()
-	alert := captureAlert{cluster: "dcs", began: began, patience: time.Minute}
+	alert := captureAlert{cluster: "dcs", began: began, grace: time.Minute}
 	for second := 0; second <= 300; second += 5 {
 		now := began.Add(time.Duration(second) * time.Second)
 		offsite := capture.StoreStatus{Name: "offsite", Obstacle: fmt.Errorf("HTTP 403, request %d", second)}
@@ -48,7 +48,7 @@ func TestCauseOfTheCaptureAlert(t *testing.T) {
 		{[]capture.StoreStatus{noStore}, ""},
 		{[]capture.StoreStatus{noMember, noStore}, ""},
 	} {
-		alert := captureAlert{cluster: "dcs", patience: time.Minute}
+		alert := captureAlert{cluster: "dcs", grace: time.Minute}
 		if found := alert.judge(capture.Status{Stores: tc.stores}, time.Now()); found[0].Cause != tc.want {
 			t.Errorf("%s: the cause is %q, want %q", found[0].What, found[0].Cause, tc.want)
 		}
@@ -58,7 +58,7 @@ func TestCauseOfTheCaptureAlert(t *testing.T) {
 // After an outage, capture gets time to begin again before people are notified.
 func TestCaptureAlertFadesAfterAnOutage(t *testing.T) {
 	now, waits := time.Now(), errors.New("the changes wait for their first backup")
-	a := captureAlert{began: now.Add(-time.Hour), patience: time.Minute}
+	a := captureAlert{began: now.Add(-time.Hour), grace: time.Minute}
 	for i, obstacle := range []error{etcd.ErrUnreachable, waits, waits} {
 		now = now.Add(40 * time.Second)
 		found := a.judge(capture.Status{Stores: []capture.StoreStatus{{Name: "main", Obstacle: obstacle}}}, now)

@@ -12,11 +12,11 @@ import (
 const defragRecords = "defrag"
 
 // defrag also records a run that had nothing to do, so that a restart or another replica does not repeat it.
-func (c clusterWork) defrag(ctx context.Context, log *slog.Logger, id string) (CaptureReport, error) {
-	repo := c.Repository.Logging(log)
-	run := catalog.Run{ID: id, Kind: defragRecords, Outcome: string(ok), Cluster: c.Config.Name,
-		Host: c.program.Host, User: c.program.User, Version: c.program.Version, Started: time.Now().UTC()}
-	report, err := c.Defrag(ctx, log, repo)
+func (cw clusterWork) defrag(ctx context.Context, log *slog.Logger, id string) (JobReport, error) {
+	repo := cw.Repository.Logging(log)
+	run := catalog.Run{ID: id, Kind: defragRecords, Outcome: string(ok), Cluster: cw.Config.Name,
+		Host: cw.program.Host, User: cw.program.User, Version: cw.program.Version, Started: time.Now().UTC()}
+	report, err := cw.Defrag(ctx, log, repo)
 	for _, warning := range report.Warnings {
 		log.Warn(warning)
 	}
@@ -27,5 +27,5 @@ func (c clusterWork) defrag(ctx context.Context, log *slog.Logger, id string) (C
 		log.Info("a defragmentation would free too little")
 	}
 	run.Ended, run.Snapshot = time.Now().UTC(), report.Backup
-	return CaptureReport{}, errors.Join(err, repo.Record(ctx, run))
+	return JobReport{}, errors.Join(err, repo.Record(ctx, run))
 }

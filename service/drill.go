@@ -28,12 +28,12 @@ func (e drillFailure) Unwrap() error { return e.err }
 
 // drillWork returns the work of a scheduled drill.
 func drillWork(c *cluster.Cluster) Work {
-	return func(ctx context.Context, log *slog.Logger, run string) (CaptureReport, error) {
+	return func(ctx context.Context, log *slog.Logger, run string) (JobReport, error) {
 		own := c.WithLog(log)
 		report, err := own.Drill(ctx, cluster.DrillRequest{ScheduledRun: run,
 			Checks: check.ForDrill{Cluster: own, IsScheduled: true}, Progress: &progress.StageLog{Log: log}})
 		if report.Ended.IsZero() { // refused or interrupted
-			return CaptureReport{}, err
+			return JobReport{}, err
 		}
 		verdict := "has passed"
 		if report.Failure != nil {
@@ -44,14 +44,14 @@ func drillWork(c *cluster.Cluster) Work {
 			"rpo_seconds", roundSeconds(report.RPOSeconds), "rto_seconds", roundSeconds(report.RTOSeconds))
 		if f := report.Failure; f != nil && report.Outcome == drills.Missed {
 			text := fmt.Sprintf("%s (drill %s, which proved the restore); try: %s", f.Found, report.ID, f.Try)
-			return CaptureReport{}, drillFailure{text, err}
+			return JobReport{}, drillFailure{text, err}
 		} else if f != nil {
 			text := fmt.Sprintf("drill %s failed at step %q: expected: %s; found: %s; try: %s",
 				report.ID, message.StepTitle(f.Step), f.Expected, f.Found, f.Try)
-			return CaptureReport{}, drillFailure{text, err}
+			return JobReport{}, drillFailure{text, err}
 		}
 		if errors.Is(err, repository.ErrNoStore) {
-			return CaptureReport{}, fmt.Errorf("drill %s proved a restore, but no store has the report: %w",
+			return JobReport{}, fmt.Errorf("drill %s proved a restore, but no store has the report: %w",
 				report.ID, err)
 		}
 		if err != nil {
@@ -61,7 +61,7 @@ func drillWork(c *cluster.Cluster) Work {
 		seconds := func(s float64) time.Duration {
 			return timeout.Seconds(s).Round(100 * time.Millisecond)
 		}
-		return CaptureReport{News: fmt.Sprintf(
+		return JobReport{News: fmt.Sprintf(
 			"drill %s proved that backup %s of %s restores: RTO %s in a sandbox, RPO %s; %s; its report is %s; "+
 				"see: requorum drills %s",
 			report.ID, report.Source.ID, report.Source.Time.UTC().Format("2006-01-02 15:04 MST"),

@@ -25,28 +25,28 @@ type endpointWatch struct {
 }
 
 // update adds to the problem of a lost quorum that the endpoints may be its cause.
-func (e *endpointWatch) update(ctx context.Context, out *Observation, o diagnosis.Survey) {
-	e.hasAnswered = e.hasAnswered || o.Answered()
-	if e.hasAnswered || !out.Down {
+func (w *endpointWatch) update(ctx context.Context, out *Observation, o diagnosis.Survey) {
+	w.hasAnswered = w.hasAnswered || o.Answered()
+	if w.hasAnswered || !out.Down {
 		return
 	}
 
-	if !e.isLookedUp {
+	if !w.isLookedUp {
 		ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a store that hangs must not delay the alert
 		defer cancel()
-		manifest, err := history.Load(ctx, e.repo).LatestManifest(ctx)
-		e.isLookedUp, e.areUnproven = true, errors.Is(err, fs.ErrNotExist) || err == nil && !e.areIn(manifest)
+		manifest, err := history.Load(ctx, w.repo).LatestManifest(ctx)
+		w.isLookedUp, w.areUnproven = true, errors.Is(err, fs.ErrNotExist) || err == nil && !w.areIn(manifest)
 	}
 	for i, p := range out.Problems {
-		if e.areUnproven && p.Name == check.ProblemQuorum {
+		if w.areUnproven && p.Name == check.ProblemQuorum {
 			out.Problems[i].First = "check the endpoints: none has answered yet, and no backup shows that they are right"
 		}
 	}
 }
 
 // areIn reports whether a backup names one of the endpoints.
-func (e *endpointWatch) areIn(manifest catalog.Manifest) bool {
-	isTyped := func(u string) bool { return slices.Contains(e.typed, u) }
+func (w *endpointWatch) areIn(manifest catalog.Manifest) bool {
+	isTyped := func(u string) bool { return slices.Contains(w.typed, u) }
 	return manifest.Member != nil && isTyped(manifest.Member.Endpoint) ||
 		slices.ContainsFunc(manifest.Members, func(m catalog.Member) bool {
 			return slices.ContainsFunc(m.ClientURLs, isTyped)

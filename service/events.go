@@ -111,7 +111,7 @@ func (e *events) expired(cluster string, expiry backup.Expiry) {
 func (e *events) RunStarted(r jobRun) { e.metrics.RunStarted(r.Cluster, string(r.Kind)) }
 
 // RunEnded implements [Events].
-func (e *events) RunEnded(r jobRun, res result) {
+func (e *events) RunEnded(r jobRun, res jobResult) {
 	e.metrics.RunEnded(r.Cluster, string(r.Kind), runSample{Outcome: string(res.Outcome), Reason: string(res.Reason),
 		Started: r.Started, Ended: res.Ended})
 	if res.Backup != "" { // also if a store lacks it, which is a problem of its own
@@ -136,7 +136,7 @@ func (e *events) Restored(cluster string, r catalog.Run) {
 }
 
 // StateChanged implements [Events].
-func (e *events) StateChanged(s state) {
+func (e *events) StateChanged(s runnerState) {
 	if s.Role == "" || s.Role == Follower {
 		// Another replica reports the cluster, and two reports could differ.
 		e.metrics.Forget(s.Cluster)

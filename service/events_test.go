@@ -70,10 +70,10 @@ notify: {wait: 1ms, to: [{webhook: {url: '%s/gone'}}, {webhook: {url: '%[1]s/wor
 
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	const patience = time.Minute
+	const limit = time.Minute
 	for begun := time.Now(); !holds(); time.Sleep(10 * time.Millisecond) {
-		if time.Since(begun) > patience {
-			t.Fatalf("not within %s: %s", patience, what)
+		if time.Since(begun) > limit {
+			t.Fatalf("not within %s: %s", limit, what)
 		}
 	}
 }

@@ -28,8 +28,8 @@ import (
 
 // jobs returns the scheduled jobs and the jobs that follow others: retention after each backup, if it is configured,
 // and copies, if the cluster has several stores.
-func (c clusterWork) jobs() (map[Kind]job, error) {
-	set, err := parseSchedules(c.Config.Schedules)
+func (cw clusterWork) jobs() (map[Kind]job, error) {
+	set, err := parseSchedules(cw.Config.Schedules)
 	if err != nil {
 		return nil, err
 	}
@@ -38,29 +38,29 @@ func (c clusterWork) jobs() (map[Kind]job, error) {
 		when[s.kind] = s.Schedule
 	}
 	jobs := map[Kind]job{
-		KindSnapshot: {Schedule: when[KindSnapshot], Record: "backup", Work: c.snapshot},
+		KindSnapshot: {Schedule: when[KindSnapshot], Record: "backup", Work: cw.snapshot},
 	}
 	if !when[KindVerify].IsZero() {
-		jobs[KindVerify] = job{Schedule: when[KindVerify], Record: "verify", Work: c.verify}
+		jobs[KindVerify] = job{Schedule: when[KindVerify], Record: "verify", Work: cw.verify}
 	}
 	if !when[KindDrill].IsZero() {
-		jobs[KindDrill] = job{Schedule: when[KindDrill], Record: drills.RecordKind, Work: c.drill}
+		jobs[KindDrill] = job{Schedule: when[KindDrill], Record: drills.RecordKind, Work: cw.drill}
 	}
 	if !when[KindDefrag].IsZero() {
-		jobs[KindDefrag] = job{Schedule: when[KindDefrag], Record: defragRecords, Work: c.defrag}
+		jobs[KindDefrag] = job{Schedule: when[KindDefrag], Record: defragRecords, Work: cw.defrag}
 	}
-	_, retained := c.Config.Policy()
+	_, retained := cw.Config.Policy()
 	if retained || !when[KindExpire].IsZero() {
-		job := job{Schedule: when[KindExpire], Record: "expire", Work: c.expire}
+		job := job{Schedule: when[KindExpire], Record: "expire", Work: cw.expire}
 		if retained {
 			job.After = KindSnapshot
 		}
 		jobs[KindExpire] = job
-	} else if c.Config.Capture > 0 {
-		jobs[KindExpire] = job{After: KindSnapshot, Work: c.joinChanges}
+	} else if cw.Config.Capture > 0 {
+		jobs[KindExpire] = job{After: KindSnapshot, Work: cw.joinChanges}
 	}
-	if len(c.Config.Stores) > 1 {
-		job := job{After: KindSnapshot, Work: c.copy}
+	if len(cw.Config.Stores) > 1 {
+		job := job{After: KindSnapshot, Work: cw.copy}
 		if retained {
 			job.After = KindExpire
 		}
@@ -70,40 +70,40 @@ func (c clusterWork) jobs() (map[Kind]job, error) {
 }
 
 // askGuard returns the error of [servedCluster.Guard], if there is one.
-func (c clusterWork) askGuard(ctx context.Context) error {
-	if c.Guard == nil {
+func (cw clusterWork) askGuard(ctx context.Context) error {
+	if cw.Guard == nil {
 		return nil
 	}
-	return c.Guard(ctx)
+	return cw.Guard(ctx)
 }
 
 // snapshot takes a backup.
-func (c clusterWork) snapshot(ctx context.Context, log *slog.Logger, run string) (CaptureReport, error) {
-	if err := c.askGuard(ctx); errors.As(err, new(agents.Refusal)) {
-		return CaptureReport{}, err
+func (cw clusterWork) snapshot(ctx context.Context, log *slog.Logger, run string) (JobReport, error) {
+	if err := cw.askGuard(ctx); errors.As(err, new(agents.Refusal)) {
+		return JobReport{}, err
 	}
 
-	result, err := c.Take(ctx, log, run)
-	return CaptureReport{Backup: result.ID, Time: result.Time, Bytes: result.Data.Bytes,
+	result, err := cw.Take(ctx, log, run)
+	return JobReport{Backup: result.ID, Time: result.Time, Bytes: result.Data.Bytes,
 		StoredBytes: result.Data.StoredBytes, Keys: result.Keys,
 		Seconds: result.Seconds, Alerts: result.Alerts, PortableAlerts: result.PortableAlerts}, err
 }
 
 // drill rehearses a restore, which knows nothing of what the service has read.
-func (c clusterWork) drill(ctx context.Context, log *slog.Logger, run string) (CaptureReport, error) {
-	c.forget("")
-	return c.Drill(ctx, log, run)
+func (cw clusterWork) drill(ctx context.Context, log *slog.Logger, run string) (JobReport, error) {
+	cw.forget("")
+	return cw.Drill(ctx, log, run)
 }
 
 // expire applies the retention.
-func (c clusterWork) expire(ctx context.Context, log *slog.Logger, run string) (CaptureReport, error) {
-	if err := c.askGuard(ctx); err != nil {
-		return CaptureReport{}, err
+func (cw clusterWork) expire(ctx context.Context, log *slog.Logger, run string) (JobReport, error) {
+	if err := cw.askGuard(ctx); err != nil {
+		return JobReport{}, err
 	}
 
-	result, err := c.Expire(ctx, log, run)
+	result, err := cw.Expire(ctx, log, run)
 	if errors.Is(err, backup.ErrUnusual) {
-		err = fmt.Errorf("%w; if that is right: %s", err, message.Mention(ctx, "expire", c.Config.Name, "--accept-unusual"))
+		err = fmt.Errorf("%w; if that is right: %s", err, message.Mention(ctx, "expire", cw.Config.Name, "--accept-unusual"))
 	}
 	for _, v := range result.Verdicts {
 		switch {
@@ -124,19 +124,19 @@ func (c clusterWork) expire(ctx context.Context, log *slog.Logger, run string) (
 		}
 		log.Debug("old records are removed", "store", r.Store, "records", len(r.Removed))
 	}
-	c.events.expired(c.Config.Name, result)
-	return CaptureReport{}, err
+	cw.events.expired(cw.Config.Name, result)
+	return JobReport{}, err
 }
 
 // copy makes the copies that stores lack.
-func (c clusterWork) copy(ctx context.Context, log *slog.Logger, _ string) (CaptureReport, error) {
-	policy, _ := c.Config.Policy()
-	copied, err := backup.MakeUp(ctx, policy, c.Repository.Logging(log), time.Now(), &progress.StageLog{Log: log})
-	h := history.Load(ctx, c.Repository)
-	for _, store := range c.Repository.Stores() {
+func (cw clusterWork) copy(ctx context.Context, log *slog.Logger, _ string) (JobReport, error) {
+	policy, _ := cw.Config.Policy()
+	copied, err := backup.MakeUp(ctx, policy, cw.Repository.Logging(log), time.Now(), &progress.StageLog{Log: log})
+	h := history.Load(ctx, cw.Repository)
+	for _, store := range cw.Repository.Stores() {
 		if err == nil {
 			var objects int
-			objects, err = backup.CopyChanges(ctx, c.Repository, h, store, c.Config.ChangesFor(), false)
+			objects, err = backup.CopyChanges(ctx, cw.Repository, h, store, cw.Config.ChangesFor(), false)
 			if copied += objects; errors.Is(err, storage.ErrDenied) || // capture has taken a backup for the gap
 				errors.Is(err, archive.ErrMarked) { // that is an alert of its own
 				err = nil
@@ -146,24 +146,24 @@ func (c clusterWork) copy(ctx context.Context, log *slog.Logger, _ string) (Capt
 	if copied > 0 {
 		log.Info(fmt.Sprintf("copied what stores lacked (%s)", catalog.Count(copied, "item")), "copies", copied)
 	}
-	return CaptureReport{}, err
+	return JobReport{}, err
 }
 
 // verify verifies the first backups that selectToVerify returns, except old ones in an archive. Backups that no
 // longer count because their manifest cannot be read are verified in addition, until they are marked as failed.
-func (c clusterWork) verify(ctx context.Context, log *slog.Logger, _ string) (CaptureReport, error) {
-	repo := c.Repository.Logging(log)
+func (cw clusterWork) verify(ctx context.Context, log *slog.Logger, _ string) (JobReport, error) {
+	repo := cw.Repository.Logging(log)
 	h := history.Load(ctx, repo)
 	snaps, err := h.Snaps, h.SnapsErr
 	if err != nil && len(snaps) == 0 {
-		return CaptureReport{}, err
+		return JobReport{}, err
 	}
 	var errs []error
 	unreadable, _ := h.Suspect(ctx)
 	unreadable = slices.DeleteFunc(unreadable, func(s catalog.Snapshot) bool {
 		return s.Failed() || repo.Changes().Trust.IsArchived(ctx, s)
 	})
-	left := len(unreadable) + c.Config.Schedules.VerifyCount
+	left := len(unreadable) + cw.Config.Schedules.VerifyCount
 	for i, snap := range slices.Concat(unreadable, selectToVerify(snaps, len(snaps))) {
 		if left == 0 {
 			break
@@ -172,8 +172,8 @@ func (c clusterWork) verify(ctx context.Context, log *slog.Logger, _ string) (Ca
 			continue
 		}
 		left--
-		c.forget(snap.ManifestKey())
-		result, err := c.Verify(ctx, log, repo, snap)
+		cw.forget(snap.ManifestKey())
+		result, err := cw.Verify(ctx, log, repo, snap)
 		switch {
 		case err == nil:
 			log.Info("backup "+snap.ID+" is verified", "backup", snap.ID, "scope", string(result.Scope))
@@ -186,9 +186,9 @@ func (c clusterWork) verify(ctx context.Context, log *slog.Logger, _ string) (Ca
 		}
 	}
 	if failed := errors.Join(errs...); failed != nil || err == nil {
-		return CaptureReport{}, errors.Join(failed, err)
+		return JobReport{}, errors.Join(failed, err)
 	}
-	return CaptureReport{}, fmt.Errorf("%w: what could be read is verified: %w", backup.ErrPartial, err)
+	return JobReport{}, fmt.Errorf("%w: what could be read is verified: %w", backup.ErrPartial, err)
 }
 
 // selectToVerify returns at most count backups: the newest, then those without a verdict, the newest first, then those
@@ -210,7 +210,7 @@ func selectToVerify(snaps []catalog.Snapshot, count int) []catalog.Snapshot {
 }
 
 // classify returns the outcome and the reason of a run that returned err.
-func classify(err error) (Outcome, reason) {
+func classify(err error) (Outcome, failureReason) {
 	var check *dbfile.CheckError
 	var unusable *etcd.Unusable
 	var store *storage.Error

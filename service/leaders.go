@@ -57,22 +57,22 @@ type leaderState struct {
 	isByReport bool // its kind is no Elector, so repair knows nothing of it
 }
 
-func (c clusterWork) newLeaderWatcher(w Watcher, live agents.Live) *leaderWatcher {
-	recall := &recalledElectors{work: c}
-	return &leaderWatcher{Watcher: w, cluster: c.Config.Name, live: live, electors: recall.get, now: time.Now,
-		reported: c.leaderless,
+func (cw clusterWork) newLeaderWatcher(w Watcher, live agents.Live) *leaderWatcher {
+	recall := &recalledElectors{work: cw}
+	return &leaderWatcher{Watcher: w, cluster: cw.Config.Name, live: live, electors: recall.get, now: time.Now,
+		reported: cw.leaderless,
 		release: func(ctx context.Context) []message.Choice {
 			ctx, cancel := context.WithTimeout(ctx, leadersTimeout)
 			defer cancel()
-			holds, _ := c.Repository.Holds(ctx) // a store that does not answer is a problem of its own
-			return check.AdviseRelease(c.Config.Name, holds)
+			holds, _ := cw.Repository.Holds(ctx) // a store that does not answer is a problem of its own
+			return check.AdviseRelease(cw.Config.Name, holds)
 		}}
 }
 
 // watchedTarget returns the cluster for a check that does not wait for elections, and takes the watcher's findings.
-func (c clusterWork) watchedTarget() check.Target {
-	t := c.Check
-	if found := c.leaderless.Load(); found != nil {
+func (cw clusterWork) watchedTarget() check.Target {
+	t := cw.Check
+	if found := cw.leaderless.Load(); found != nil {
 		t.Watched = func() []message.Finding { return *found }
 	}
 	return t
@@ -80,48 +80,48 @@ func (c clusterWork) watchedTarget() check.Target {
 
 // Observe implements [Watcher]. An agent whose state is unknown stays reported, but begins to wait again if it
 // is not reported yet.
-func (l *leaderWatcher) Observe(ctx context.Context) (Observation, error) {
-	o, err := l.Watcher.Observe(ctx)
+func (w *leaderWatcher) Observe(ctx context.Context) (Observation, error) {
+	o, err := w.Watcher.Observe(ctx)
 	if err != nil {
 		return o, err
 	}
 	if o.Quorum != decide.QuorumYes {
-		l.isKnown, l.due = false, time.Time{}
-	} else if !l.now().Before(l.due) {
-		l.search(ctx, o)
+		w.isKnown, w.due = false, time.Time{}
+	} else if !w.now().Before(w.due) {
+		w.search(ctx, o)
 	}
-	if !l.isKnown {
-		maps.DeleteFunc(l.states, func(_ string, s leaderState) bool { return !s.isLasting })
+	if !w.isKnown {
+		maps.DeleteFunc(w.states, func(_ string, s leaderState) bool { return !s.isLasting })
 	}
 
-	found := l.judge(ctx)
-	l.reported.Store(&found)
-	for _, p := range slices.Concat(found, l.leftovers.update(o.Agents, l.now())) {
+	found := w.judge(ctx)
+	w.reported.Store(&found)
+	for _, p := range slices.Concat(found, w.leftovers.update(o.Agents, w.now())) {
 		o.Problems = addProblem(o.Problems, p)
 	}
-	decided, undecided := l.isKnown && o.Agents != nil && len(l.states)+len(l.leftovers.found) == 0, o.Undecided
+	decided, undecided := w.isKnown && o.Agents != nil && len(w.states)+len(w.leftovers.found) == 0, o.Undecided
 	o.Undecided = func(name message.Code) bool {
 		return name == check.ProblemAgents && !decided || undecided != nil && undecided(name)
 	}
-	if l.isKnown {
-		o.Agents = l.withUnconfigured(o.Agents)
+	if w.isKnown {
+		o.Agents = w.withUnconfigured(o.Agents)
 	}
 	return o, nil
 }
 
 // search finds the agents that have no leader now, and plans the next search.
-func (l *leaderWatcher) search(ctx context.Context, o Observation) {
+func (w *leaderWatcher) search(ctx context.Context, o Observation) {
 	isRecalled := func(s leaderState) bool { return s.IsRecalled }
-	electors := l.electors(ctx, slices.ContainsFunc(slices.Collect(maps.Values(l.states)), isRecalled))
+	electors := w.electors(ctx, slices.ContainsFunc(slices.Collect(maps.Values(w.states)), isRecalled))
 	ctx, cancel := context.WithTimeout(ctx, leadersTimeout)
 	defer cancel()
-	now, live := l.now(), &countingLive{Live: l.live}
+	now, live := w.now(), &countingLive{Live: w.live}
 	found, err := check.FindLeaderless(ctx, live, electors)
-	l.due = now.Add(min(agentInterval*time.Duration(1+live.keys/keysPerInterval), detailsInterval))
+	w.due = now.Add(min(agentInterval*time.Duration(1+live.keys/keysPerInterval), detailsInterval))
 	if ctx.Err() != nil { // there may be too many keys
-		l.due = now.Add(leaderlessAfter)
+		w.due = now.Add(leaderlessAfter)
 	}
-	if l.isKnown = err == nil && o.Agents != nil; !l.isKnown {
+	if w.isKnown = err == nil && o.Agents != nil; !w.isKnown {
 		return
 	}
 
@@ -135,23 +135,23 @@ func (l *leaderWatcher) search(ctx context.Context, o Observation) {
 			byReport[a.Name] = true
 		}
 	}
-	before := l.states
-	l.states = map[string]leaderState{}
+	before := w.states
+	w.states = map[string]leaderState{}
 	for _, f := range found {
 		since := now
 		if s, wasFound := before[f.Name]; wasFound {
 			since = s.since
 		}
-		l.states[f.Name] = leaderState{Leaderless: f, since: since, isLasting: now.Sub(since) >= leaderlessAfter,
+		w.states[f.Name] = leaderState{Leaderless: f, since: since, isLasting: now.Sub(since) >= leaderlessAfter,
 			isByReport: byReport[f.Name]}
 	}
 }
 
 // judge returns the problems of the agents that have had no leader for long.
-func (l *leaderWatcher) judge(ctx context.Context) (found []message.Finding) {
-	release := sync.OnceValue(func() []message.Choice { return l.release(ctx) })
-	for _, name := range slices.Sorted(maps.Keys(l.states)) {
-		if s := l.states[name]; s.isLasting && s.isByReport {
+func (w *leaderWatcher) judge(ctx context.Context) (found []message.Finding) {
+	release := sync.OnceValue(func() []message.Choice { return w.release(ctx) })
+	for _, name := range slices.Sorted(maps.Keys(w.states)) {
+		if s := w.states[name]; s.isLasting && s.isByReport {
 			found = append(found, check.NewFinding(message.Critical, check.ProblemAgents, name+": "+s.Why,
 				"the logs of the nodes have the reason why none of them leads"))
 		} else if s.isLasting {
@@ -159,18 +159,18 @@ func (l *leaderWatcher) judge(ctx context.Context) (found []message.Finding) {
 			if s.IsHeld {
 				scope.Release = release()
 			}
-			found = append(found, check.JudgeLeaderless(l.cluster, scope))
+			found = append(found, check.JudgeLeaderless(w.cluster, scope))
 		}
 	}
 	return found
 }
 
 // withUnconfigured returns the agents for the page, and after them those without a leader that are not configured.
-func (l *leaderWatcher) withUnconfigured(configured []AgentState) []AgentState {
+func (w *leaderWatcher) withUnconfigured(configured []AgentState) []AgentState {
 	var lost []AgentState
-	for _, name := range slices.Sorted(maps.Keys(l.states)) {
+	for _, name := range slices.Sorted(maps.Keys(w.states)) {
 		state := AgentState{Name: name, Problem: "no leader", Live: true}
-		if l.states[name].IsHeld {
+		if w.states[name].IsHeld {
 			state.Problem = "held by a restore"
 		}
 		lost = append(lost, state)

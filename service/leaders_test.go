@@ -48,7 +48,7 @@ func (w *reportWatcher) Observe(ctx context.Context) (o Observation, err error) 
 
 // watchLeaders returns a watcher of the agents of inner, by a clock that the test sets.
 func watchLeaders(inner *reportWatcher, now *time.Time) (*leaderWatcher, clusterWork) {
-	work := clusterWork{Config: &config.Cluster{Name: "dcs"}, histories: new(histories),
+	work := clusterWork{Config: &config.Cluster{Name: "dcs"}, histories: new(historyCache),
 		leaderless: new(atomic.Pointer[[]message.Finding])}
 	work.Check.Electors = func(catalog.Facts) []agents.Elector { return agents.Electors(inner.agents) }
 	w := work.newLeaderWatcher(inner, inner.live)
@@ -186,7 +186,7 @@ func TestElectorsFollowTheNewestBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	made := 0
-	r := recalledElectors{work: clusterWork{Repository: repo, histories: new(histories)}}
+	r := recalledElectors{work: clusterWork{Repository: repo, histories: new(historyCache)}}
 	r.work.Check.Electors = func(catalog.Facts) []agents.Elector {
 		made++
 		return []agents.Elector{patroni.NewUnconfigured()}

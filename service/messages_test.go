@@ -66,7 +66,7 @@ func (l *timeline) play(t *testing.T) {
 			}
 		})
 	}
-	e.service.Run(ctx, []clusterJobs{{Name: "dcs", Repository: repo, Interval: 15 * time.Second, Patience: time.Minute,
+	e.service.Run(ctx, []clusterJobs{{Name: "dcs", Repository: repo, Interval: 15 * time.Second, Timeout: time.Minute,
 		Watch: func() (Watcher, func(), error) { return l, func() {}, nil }}})
 	sending.Wait()
 }

@@ -14,16 +14,14 @@ import (
 	"github.com/requorum/requorum/internal/message"
 )
 
-// The code in metrics*.go exposes what the service does and finds as Prometheus metrics, with its own registry.
+// metrics exposes what the service does and finds to Prometheus, with its own registry.
 //
-// The service reports plain values. Metrics keeps the newest of each, and a scrape reads them. An unknown value has no
+// The service reports plain values. metrics keeps the newest of each, and a scrape reads them. An unknown value has no
 // series, not a zero. A cluster that is removed from the configuration loses its series immediately. Labels have a
 // fixed set of values: names and endpoints from the configuration, and the words in docs/reference/metrics.md. All
 // methods are safe for concurrent use.
-
-// metrics contains all metrics.
 type metrics struct {
-	*definitions
+	*metricDefinitions
 	registry        *prometheus.Registry
 	version, commit string
 
@@ -67,7 +65,7 @@ type kindState struct {
 // newMetrics returns Metrics with a registry that also has the metrics of the Go runtime and the process.
 func newMetrics(version, commit string) *metrics {
 	m := &metrics{
-		definitions: define(), registry: prometheus.NewRegistry(), version: version, commit: commit,
+		metricDefinitions: define(), registry: prometheus.NewRegistry(), version: version, commit: commit,
 		states: map[string]*clusterState{}, notified: map[[2]string]float64{},
 	}
 	m.registry.MustRegister(m, m.operations, m.bytes, m.seconds, collectors.NewGoCollector(),

@@ -17,7 +17,7 @@ func (m *metrics) Describe(chan<- *prometheus.Desc) {}
 func (m *metrics) Collect(to chan<- prometheus.Metric) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	e := emitter{m.definitions, to}
+	e := metricEmitter{m.metricDefinitions, to}
 	e.gauge(m.build, 1, m.version, m.commit, runtime.Version())
 	configured := 0
 	for name := range m.states {
@@ -40,21 +40,21 @@ func (m *metrics) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-type emitter struct {
-	*definitions
+type metricEmitter struct {
+	*metricDefinitions
 	to chan<- prometheus.Metric
 }
 
-func (e emitter) gauge(d *prometheus.Desc, value float64, labels ...string) {
+func (e metricEmitter) gauge(d *prometheus.Desc, value float64, labels ...string) {
 	e.to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 }
 
-func (e emitter) counter(d *prometheus.Desc, value float64, labels ...string) {
+func (e metricEmitter) counter(d *prometheus.Desc, value float64, labels ...string) {
 	e.to <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, value, labels...)
 }
 
 // timestamp sends a time as seconds since 1970. The zero time has no series.
-func (e emitter) timestamp(d *prometheus.Desc, t time.Time, labels ...string) {
+func (e metricEmitter) timestamp(d *prometheus.Desc, t time.Time, labels ...string) {
 	if !t.IsZero() {
 		e.gauge(d, float64(t.UnixMilli())/1e3, labels...)
 	}
@@ -67,7 +67,7 @@ func boolValue(b bool) float64 {
 	return 0
 }
 
-func (e emitter) backups(name string, c *clusterState) {
+func (e metricEmitter) backups(name string, c *clusterState) {
 	if s := c.stored; s != nil {
 		e.timestamp(e.lastTime, s.Last, name)
 		e.timestamp(e.captured, s.Captured, name)
@@ -113,9 +113,9 @@ func (e emitter) backups(name string, c *clusterState) {
 	}
 }
 
-func (e emitter) runs(name string, c *clusterState) {
+func (e metricEmitter) runs(name string, c *clusterState) {
 	for k, n := range c.runs {
-		e.counter(e.definitions.runs, n, name, k[0], k[1])
+		e.counter(e.metricDefinitions.runs, n, name, k[0], k[1])
 	}
 	for k, n := range c.failures {
 		e.counter(e.failures, n, name, k[0], k[1])
@@ -144,7 +144,7 @@ func (e emitter) runs(name string, c *clusterState) {
 	}
 }
 
-func (e emitter) cluster(name string, c *clusterState) {
+func (e metricEmitter) cluster(name string, c *clusterState) {
 	o := c.observation
 	if o == nil {
 		return
@@ -171,7 +171,7 @@ func (e emitter) cluster(name string, c *clusterState) {
 	}
 }
 
-func (e emitter) member(name string, m diagnosis.ObservedMember, quota int64) {
+func (e metricEmitter) member(name string, m diagnosis.ObservedMember, quota int64) {
 	e.gauge(e.memberHealthy, boolValue(m.Healthy), name, m.Endpoint)
 	e.timestamp(e.memberCertificate, m.Certificate, name, m.Endpoint)
 	if m.SkewSeconds != nil {
@@ -192,7 +192,7 @@ func (e emitter) member(name string, m diagnosis.ObservedMember, quota int64) {
 }
 
 // parts emits the readiness of a cluster. r can be nil.
-func (e emitter) parts(name string, r *diagnosis.Readiness) {
+func (e metricEmitter) parts(name string, r *diagnosis.Readiness) {
 	if r == nil {
 		return
 	}

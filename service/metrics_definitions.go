@@ -11,8 +11,8 @@ type metric struct {
 	Help   string
 }
 
-// definitions are the metrics of requorum itself, without those of the Go runtime and the process.
-type definitions struct {
+// metricDefinitions are the metrics of requorum itself, without those of the Go runtime and the process.
+type metricDefinitions struct {
 	all   []metric
 	group string // of the metrics that are added next
 
@@ -36,21 +36,21 @@ type definitions struct {
 	seconds           *prometheus.HistogramVec
 }
 
-func (d *definitions) add(kind, name, help string, labels []string) *prometheus.Desc {
+func (d *metricDefinitions) add(kind, name, help string, labels []string) *prometheus.Desc {
 	d.all = append(d.all, metric{d.group, name, kind, labels, help})
 	return prometheus.NewDesc(name, help, labels, nil)
 }
 
-func (d *definitions) gauge(name, help string, labels ...string) *prometheus.Desc {
+func (d *metricDefinitions) gauge(name, help string, labels ...string) *prometheus.Desc {
 	return d.add("gauge", name, help, labels)
 }
 
-func (d *definitions) counter(name, help string, labels ...string) *prometheus.Desc {
+func (d *metricDefinitions) counter(name, help string, labels ...string) *prometheus.Desc {
 	return d.add("counter", name, help, labels)
 }
 
-func define() *definitions {
-	d := &definitions{}
+func define() *metricDefinitions {
+	d := &metricDefinitions{}
 	d.defineService()
 	d.defineBackups()
 	d.defineRuns()
@@ -61,7 +61,7 @@ func define() *definitions {
 	return d
 }
 
-func (d *definitions) defineService() {
+func (d *metricDefinitions) defineService() {
 	d.group = "The service"
 	d.build = d.gauge("requorum_build_info", "Always 1. The labels have the version.", "version", "commit", "go_version")
 	d.clusters = d.gauge("requorum_clusters", "Clusters in the configuration.")
@@ -74,7 +74,7 @@ func (d *definitions) defineService() {
 		"receiver", "outcome")
 }
 
-func (d *definitions) defineBackups() {
+func (d *metricDefinitions) defineBackups() {
 	d.group = "Backups"
 	d.lastTime = d.gauge("requorum_backup_last_timestamp_seconds",
 		"The moment that the newest proven backup shows; an import, or a backup that failed its verification, "+
@@ -109,7 +109,7 @@ func (d *definitions) defineBackups() {
 			"longest gap of the snapshot schedule.", "cluster", "objective")
 }
 
-func (d *definitions) defineRuns() {
+func (d *metricDefinitions) defineRuns() {
 	d.group = "Runs"
 	d.runs = d.counter("requorum_runs_total",
 		"Runs that ended, by kind (snapshot, expire, copy, verify, drill, defrag) and outcome (ok, partly, failed, "+
@@ -131,7 +131,7 @@ func (d *definitions) defineRuns() {
 		"What the last expiry did in a store, by result: kept, deleted, locked, failed.", "cluster", "store", "result")
 }
 
-func (d *definitions) defineReplicas() {
+func (d *metricDefinitions) defineReplicas() {
 	d.group = "Replicas"
 	d.role = d.gauge("requorum_election_role",
 		"1 for the role of this replica, 0 for the others: leader, follower, orphan (the coordination etcd is "+
@@ -140,7 +140,7 @@ func (d *definitions) defineReplicas() {
 		"Whether a run is unfinished: nothing is expired, and a restore also pauses the backups.", "cluster")
 }
 
-func (d *definitions) defineClusters() {
+func (d *metricDefinitions) defineClusters() {
 	d.group = "Clusters"
 	d.observed = d.gauge("requorum_cluster_observed_timestamp_seconds",
 		"When the cluster was last observed, whatever was found.", "cluster")
@@ -166,7 +166,7 @@ func (d *definitions) defineClusters() {
 			"notifications use the same names.", "cluster", "name", "severity")
 }
 
-func (d *definitions) defineMembers() {
+func (d *metricDefinitions) defineMembers() {
 	d.group = "Members"
 	d.memberHealthy = d.gauge("requorum_member_healthy",
 		"Whether the member behind an endpoint answered a linearizable read; learners need not.", "cluster", "endpoint")
@@ -184,7 +184,7 @@ func (d *definitions) defineMembers() {
 		"When the first of the certificates that it presents expires. Absent without TLS.", "cluster", "endpoint")
 }
 
-func (d *definitions) defineStores() {
+func (d *metricDefinitions) defineStores() {
 	d.group = "Stores"
 	d.operations = d.counterVec("requorum_store_operations_total",
 		"Operations (put, get, list, delete, confirm) on a store by outcome: ok, missing, exists, locked, "+
@@ -198,7 +198,7 @@ func (d *definitions) defineStores() {
 	}, labels)
 }
 
-func (d *definitions) counterVec(name, help string, labels ...string) *prometheus.CounterVec {
+func (d *metricDefinitions) counterVec(name, help string, labels ...string) *prometheus.CounterVec {
 	d.add("counter", name, help, labels)
 	return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
 }

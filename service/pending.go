@@ -27,23 +27,23 @@ type pendingFinding struct {
 
 type pendingFindings []pendingFinding
 
-func (all pendingFindings) find(f message.Finding) int {
-	return slices.IndexFunc(all, func(p pendingFinding) bool { return p.Name == f.Name && p.Subject == f.Subject })
+func (pf pendingFindings) find(f message.Finding) int {
+	return slices.IndexFunc(pf, func(p pendingFinding) bool { return p.Name == f.Name && p.Subject == f.Subject })
 }
 
 // add appends a finding that is true now. It is raised if the earlier findings have had it for the duration wait.
-func (all *pendingFindings) add(f message.Finding, earlier pendingFindings, now time.Time, wait time.Duration) {
+func (pf *pendingFindings) add(f message.Finding, earlier pendingFindings, now time.Time, wait time.Duration) {
 	p := pendingFinding{Finding: f, since: now}
 	if i := earlier.find(f); i >= 0 {
 		p = earlier[i]
 	}
 	p.isRaised = now.Sub(p.since) >= wait
-	*all = append(*all, p)
+	*pf = append(*pf, p)
 }
 
 // raised returns the findings that have lasted.
-func (all pendingFindings) raised() (found []message.Finding) {
-	for _, p := range all {
+func (pf pendingFindings) raised() (found []message.Finding) {
+	for _, p := range pf {
 		if p.isRaised {
 			found = append(found, p.Finding)
 		}

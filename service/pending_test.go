@@ -88,7 +88,7 @@ func TestRestoredClusterIsPending(t *testing.T) {
 		s.must(err)
 		defer client.Close()
 		w := &watcher{name: "dcs", client: client, repo: c.Repository, log: s.log,
-			histories: &histories{backups: c.Repository}}
+			histories: &historyCache{backups: c.Repository}}
 		expect := func(when string, after time.Duration, want int) {
 			t.Helper()
 			time.Sleep(after)

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// changePatience is how long notifications wait for the next progress of a run. etcd may be down meanwhile.
-	changePatience = 2 * time.Minute
+	// progressTimeout is how long notifications wait for the next progress of a run. etcd may be down meanwhile.
+	progressTimeout = 2 * time.Minute
 	// stallTime is how long a run can show no progress before it is reported. Copying a large database shows none.
 	stallTime = 10 * time.Minute
 )
@@ -50,7 +50,7 @@ func (p *runProgress) isMoving(holds []catalog.Hold, state string, now time.Time
 		if !run.states[state] && now.Sub(run.movedAt) < stallTime {
 			run.states[state], run.movedAt = true, now
 		}
-		moves = moves || now.Sub(run.movedAt) < changePatience
+		moves = moves || now.Sub(run.movedAt) < progressTimeout
 	}
 	return moves
 }
@@ -94,21 +94,21 @@ type runWatch struct {
 }
 
 // needsHolds records an observation, and reports whether a run may have begun or ended since the last one.
-func (r *runWatch) needsHolds(o diagnosis.Survey) bool {
-	before := r.state
-	r.state = describeState(o)
-	return r.isMoving || before != "" && before != r.state
+func (w *runWatch) needsHolds(o diagnosis.Survey) bool {
+	before := w.state
+	w.state = describeState(o)
+	return w.isMoving || before != "" && before != w.state
 }
 
 // update sets Changing and NeedsListing. A replacement does not explain a cluster that is down.
-func (r *runWatch) update(o *Observation, now time.Time) {
-	own := slices.DeleteFunc(slices.Clone(r.holds), func(h catalog.Hold) bool {
-		return h.Cluster != r.cluster || h.Member != "" && o.Down
+func (w *runWatch) update(o *Observation, now time.Time) {
+	own := slices.DeleteFunc(slices.Clone(w.holds), func(h catalog.Hold) bool {
+		return h.Cluster != w.cluster || h.Member != "" && o.Down
 	})
-	r.left = max(0, r.left-1)
-	if o.NeedsListing = r.isMoving && len(r.holds) == 0; o.NeedsListing {
-		r.left = r.settle
+	w.left = max(0, w.left-1)
+	if o.NeedsListing = w.isMoving && len(w.holds) == 0; o.NeedsListing {
+		w.left = w.settle
 	}
-	r.isMoving = r.progress.isMoving(own, r.state, now)
-	o.Changing = r.isMoving || r.left > 0
+	w.isMoving = w.progress.isMoving(own, w.state, now)
+	o.Changing = w.isMoving || w.left > 0
 }

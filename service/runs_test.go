@@ -16,9 +16,9 @@ func TestOnlyARunWithoutProgressIsReported(t *testing.T) {
 		changing, stalled bool
 	}{
 		{0, "stopped", true, false},
-		{changePatience, "stopped", false, false},
+		{progressTimeout, "stopped", false, false},
 		{time.Minute, "started", true, false},
-		{changePatience, "stopped", false, false}, // a crash loop is no progress
+		{progressTimeout, "stopped", false, false}, // a crash loop is no progress
 		{stallTime, "stopped", false, true},
 		{time.Hour, "another outage", false, true},
 	} {

@@ -27,7 +27,7 @@ const (
 // A searchWatch decides when [check.Target.Search] runs, which is expensive: at the start, after the number of keys has
 // fallen, and after the lines have changed. The search is repeated while it finds a problem, or is incomplete.
 type searchWatch struct {
-	background
+	backgroundCheck
 
 	search   func(ctx context.Context, compared []history.MissedWrites) check.Searched
 	count    func(ctx context.Context, endpoint string) (etcd.KeyCount, error)
@@ -42,86 +42,86 @@ type searchWatch struct {
 	peak      int64 // the most keys since the last fall
 }
 
-func (c clusterWork) newSearchWatch(client *etcd.Client) *searchWatch {
-	interval := min(countInterval, 5*c.interval)
-	return &searchWatch{pause: 2 * interval, interval: interval, count: client.CountKeysByKind, listed: c.lineEnds.Load,
+func (cw clusterWork) newSearchWatch(client *etcd.Client) *searchWatch {
+	interval := min(countInterval, 5*cw.interval)
+	return &searchWatch{pause: 2 * interval, interval: interval, count: client.CountKeysByKind, listed: cw.lineEnds.Load,
 		search: func(ctx context.Context, compared []history.MissedWrites) check.Searched {
 			ctx, cancel := context.WithTimeout(ctx, compareAgainInterval)
 			defer cancel()
-			return c.Check.Search(ctx, c.Repository, compared)
+			return cw.Check.Search(ctx, cw.Repository, compared)
 		}}
 }
 
 // update returns the open problems. line is that of the running cluster, or zero. Without isDecided, there may be more.
-func (s *searchWatch) update(ctx context.Context, o diagnosis.Survey, line catalog.Line) (
+func (w *searchWatch) update(ctx context.Context, o diagnosis.Survey, line catalog.Line) (
 	found []message.Finding, isDecided bool) {
 	if o.Healthy > 0 && len(o.ClusterIDs) == 1 {
-		hasFallen := !s.isRunning.Load() && s.haveKeysFallen(ctx, o) // a running search counts them itself
-		if s.haveLinesChanged(line) || hasFallen || !s.hasBegun {
-			s.hasBegun = true
-			s.restart(ctx, s.newRound())
+		hasFallen := !w.isRunning.Load() && w.haveKeysFallen(ctx, o) // a running search counts them itself
+		if w.haveLinesChanged(line) || hasFallen || !w.hasBegun {
+			w.hasBegun = true
+			w.restart(ctx, w.newRound())
 		}
 	}
-	isDecided = s.hasBegun && !s.isRunning.Load() // first, because the search can end meanwhile
-	found = s.problems()
+	isDecided = w.hasBegun && !w.isRunning.Load() // first, because the search can end meanwhile
+	found = w.problems()
 	return found, isDecided || len(found) > 0
 }
 
 // haveKeysFallen reports whether the cluster may have lost many keys since the last time that it did.
-func (s *searchWatch) haveKeysFallen(ctx context.Context, o diagnosis.Survey) bool {
+func (w *searchWatch) haveKeysFallen(ctx context.Context, o diagnosis.Survey) bool {
 	var newest diagnosis.ObservedMember
 	for _, m := range o.Members {
 		if m.Healthy && m.Revision >= newest.Revision {
 			newest = m
 		}
 	}
-	if newest.Revision == s.revision || o.Time.Sub(s.countedAt) < s.interval {
+	if newest.Revision == w.revision || o.Time.Sub(w.countedAt) < w.interval {
 		return false
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	s.countedAt = o.Time
-	keys, err := s.count(ctx, newest.Endpoint)
+	w.countedAt = o.Time
+	keys, err := w.count(ctx, newest.Endpoint)
 	if err != nil { // such as for a user who may not read all keys; check names that
 		return false
 	}
-	s.revision, s.peak = newest.Revision, max(s.peak, keys.All)
-	hasFallen := decide.MayHaveMassDeletion(s.peak, keys.All)
+	w.revision, w.peak = newest.Revision, max(w.peak, keys.All)
+	hasFallen := decide.MayHaveMassDeletion(w.peak, keys.All)
 	if hasFallen {
-		s.peak = keys.All
+		w.peak = keys.All
 	}
 	return hasFallen
 }
 
 // haveLinesChanged reports whether the running line or the listed ones have changed so that writes can be missed.
-func (s *searchWatch) haveLinesChanged(line catalog.Line) bool {
-	ends := s.listed()
-	if ends == nil || line.Line == s.line && maps.Equal(*ends, s.ends) {
+func (w *searchWatch) haveLinesChanged(line catalog.Line) bool {
+	ends := w.listed()
+	if ends == nil || line.Line == w.line && maps.Equal(*ends, w.ends) {
 		return false
 	}
-	s.line, s.ends = line.Line, *ends
+	w.line, w.ends = line.Line, *ends
 	isOther := func(at lineCopy) bool { return at.line != line.Line }
 	hasMetEmpty := line.Sight != nil && len(line.Sight.Empty) > 0 // such a directory may not be mounted
 	return hasMetEmpty || slices.ContainsFunc(slices.Collect(maps.Keys(*ends)), isOther)
 }
 
 // newRound returns the round of one search. An incomplete search ends no problem.
-func (s *searchWatch) newRound() round {
+func (w *searchWatch) newRound() checkRound {
 	var last check.Searched
 	var comparedAt time.Time
 	return func(ctx context.Context) ([]message.Finding, bool) {
 		validFor := compareAgainInterval
-		if slices.ContainsFunc(last.Missed, func(w history.MissedWrites) bool { return w.Unknown != "" }) {
+		if slices.ContainsFunc(last.Missed, func(m history.MissedWrites) bool { return m.Unknown != "" }) {
 			validFor = compareRetryInterval
 		}
 		if time.Since(comparedAt) >= validFor {
 			last.Missed, comparedAt = nil, time.Now()
 		}
 
-		last = s.search(ctx, last.Missed)
+		last = w.search(ctx, last.Missed)
 		hasEnded := func(p message.Finding) bool { return last.IsComplete || hasProblem(last.Problems, p.Name) }
-		found := slices.Concat(last.Problems, slices.DeleteFunc(slices.Clone(s.problems()), hasEnded))
+		found := slices.Concat(last.Problems, slices.DeleteFunc(slices.Clone(w.problems()), hasEnded))
 		return found, last.IsComplete && len(found) == 0
 	}
 }

@@ -18,18 +18,12 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// The code in service*.go implements requorum serve: it follows the schedules of the clusters, watches them, records
-// their problems, and serves a page and an API over HTTP.
-//
-// The caller provides the work as functions, and receives what happens through [Events]. The package knows neither etcd
-// nor Prometheus. DESIGN.md describes the rules.
-
 // Work does one run. log names cluster, kind and run; run is the id for the record that it leaves. It must end
 // soon after ctx ends, and undo what is incomplete.
-type Work func(ctx context.Context, log *slog.Logger, run string) (CaptureReport, error)
+type Work func(ctx context.Context, log *slog.Logger, run string) (JobReport, error)
 
-// CaptureReport is the result of a run, beside its error. [result] describes the fields.
-type CaptureReport struct {
+// JobReport is the result of a run, beside its error. [jobResult] describes the fields.
+type JobReport struct {
 	Backup      string
 	Time        time.Time
 	Bytes       int64
@@ -63,7 +57,7 @@ type clusterJobs struct {
 	// Watch opens a watcher, which is closed by the function. nil: the cluster is not watched.
 	Watch    func() (Watcher, func(), error)
 	Interval time.Duration // between observations
-	Patience time.Duration // the timeout of one observation; longer than Interval if members hang
+	Timeout  time.Duration // the timeout of one observation; longer than Interval if members hang
 
 	Capture capturer // can be nil
 	// Listed receives the history of each routine listing. It must not block, and can be nil.
@@ -111,7 +105,7 @@ type serviceOptions struct {
 	Grace   time.Duration
 
 	// Classify returns the outcome of a run that returned this error.
-	Classify func(error) (Outcome, reason)
+	Classify func(error) (Outcome, failureReason)
 	// Complete adds what a suggested command needs to find the cluster. It can be nil.
 	Complete func(message.Command) message.Command
 
@@ -124,24 +118,26 @@ type serviceOptions struct {
 // smallAtOnce limits the number of simultaneous small requests of each kind.
 const smallAtOnce = 32
 
-// service does the work of all clusters. Its methods are safe for concurrent use.
+// A service follows the schedules of all clusters, watches them, and records their problems. It gets the work as
+// functions, and reports through [Events], so it knows neither etcd nor Prometheus. Its methods are safe for concurrent
+// use.
 type service struct {
-	o        serviceOptions
+	options  serviceOptions
 	gate     *schedules.Gate
 	small    *schedules.Gate // for listings and other small requests of many clusters
 	problems *openProblems
 
-	outages outages
+	outages storeOutages
 
 	mu       sync.Mutex
-	units    map[string]*unit
-	removed  removals
+	runners  map[string]*clusterRunner
+	removed  removedClusters
 	grace    time.Duration
 	stopping bool
 	running  int           // runs under way
 	idle     chan struct{} // closed when the service stops and the last run has ended
 	beat     time.Time
-	group    sync.WaitGroup // units, including those that are ending
+	group    sync.WaitGroup // runners, including those that are ending
 	parent   context.Context
 
 	begun chan struct{} // closed when schedules are followed
@@ -155,8 +151,8 @@ func newService(o serviceOptions) *service {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	s := &service{o: o, grace: o.Grace, gate: schedules.NewGate(o.AtOnce), small: schedules.NewGate(smallAtOnce),
-		units: map[string]*unit{}, idle: make(chan struct{}), begun: make(chan struct{})}
+	s := &service{options: o, grace: o.Grace, gate: schedules.NewGate(o.AtOnce), small: schedules.NewGate(smallAtOnce),
+		runners: map[string]*clusterRunner{}, idle: make(chan struct{}), begun: make(chan struct{})}
 	s.problems = newOpenProblems(o.Now, s.reportAlert)
 	s.problems.complete = o.Complete
 	return s
@@ -178,7 +174,7 @@ func (s *service) reportAlert(a Alert) {
 	case a.First != "":
 		text = fmt.Sprintf("%s. First: %s [alert: %s]", a.What, a.First, a.Name)
 	}
-	s.o.Log.Log(context.Background(), level, text, "cluster", a.Cluster, "problem", string(a.Name),
+	s.options.Log.Log(context.Background(), level, text, "cluster", a.Cluster, "problem", string(a.Name),
 		"severity", string(a.Severity), "what", a.What, "first", a.First)
 }
 
@@ -190,8 +186,8 @@ func (s *service) Run(ctx context.Context, clusters []clusterJobs) {
 	session, endSession := context.WithCancel(context.WithoutCancel(ctx))
 	defer endSession()
 	var background sync.WaitGroup
-	if s.o.Elector != nil {
-		background.Go(func() { s.o.Elector.Run(session) })
+	if s.options.Elector != nil {
+		background.Go(func() { s.options.Elector.Run(session) })
 		background.Go(func() { s.watchElector(ctx) })
 	}
 	s.mu.Lock()
@@ -213,20 +209,20 @@ func (s *service) waitForRuns() {
 	s.mu.Lock()
 	s.stopping = true
 	limit := s.grace
-	for _, u := range s.units {
-		u.retire()
+	for _, cr := range s.runners {
+		cr.retire()
 	}
 	if s.running == 0 {
 		close(s.idle)
 	}
 	s.mu.Unlock()
-	s.o.Log.Info(fmt.Sprintf("stopping; waiting up to %s for running work", catalog.Age(limit)), "grace", limit)
+	s.options.Log.Info(fmt.Sprintf("stopping; waiting up to %s for running work", catalog.Age(limit)), "grace", limit)
 	grace := time.NewTimer(limit)
 	defer grace.Stop()
 	select {
 	case <-s.idle:
 	case <-grace.C:
-		s.o.Log.Warn("the time to wait has ended, so the running work is cancelled")
+		s.options.Log.Warn("the time to wait has ended, so the running work is cancelled")
 	}
 }
 
@@ -284,25 +280,25 @@ func (s *service) Apply(clusters []clusterJobs) {
 	if s.stopping {
 		return
 	}
-	for name, u := range s.units {
+	for name, cr := range s.runners {
 		if !slices.ContainsFunc(clusters, func(c clusterJobs) bool { return c.Name == name }) {
-			delete(s.units, name)
-			u.remove()
-			s.o.Log.Info("the cluster is not served any more", "cluster", name)
+			delete(s.runners, name)
+			cr.remove()
+			s.options.Log.Info("the cluster is not served any more", "cluster", name)
 		}
 	}
 	s.restoreRemoved(clusters)
 	for _, c := range clusters {
-		if u := s.units[c.Name]; u != nil {
-			u.replace(c)
+		if cr := s.runners[c.Name]; cr != nil {
+			cr.replace(c)
 			continue
 		}
-		u := newUnit(s, c)
-		s.units[c.Name] = u
+		cr := newClusterRunner(s, c)
+		s.runners[c.Name] = cr
 		ctx, cancel := context.WithCancelCause(s.parent)
 		s.group.Go(func() {
 			defer cancel(nil)
-			u.run(ctx, cancel)
+			cr.run(ctx, cancel)
 		})
 	}
 }
@@ -323,22 +319,22 @@ func (s *service) Raise(source string, p message.Finding) { s.problems.set("", s
 func (s *service) Clear(source string) { s.problems.set("", source) }
 
 // unit returns the unit of a cluster.
-func (s *service) unit(cluster string) (*unit, error) {
+func (s *service) unit(cluster string) (*clusterRunner, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if u := s.units[cluster]; u != nil {
-		return u, nil
+	if cr := s.runners[cluster]; cr != nil {
+		return cr, nil
 	}
 	return nil, fmt.Errorf("%w: %q", errNoCluster, cluster)
 }
 
 // sorted returns all units, sorted by name.
-func (s *service) sorted() []*unit {
+func (s *service) sorted() []*clusterRunner {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var all []*unit
-	for _, name := range slices.Sorted(maps.Keys(s.units)) {
-		all = append(all, s.units[name])
+	var all []*clusterRunner
+	for _, name := range slices.Sorted(maps.Keys(s.runners)) {
+		all = append(all, s.runners[name])
 	}
 	return all
 }
@@ -363,17 +359,17 @@ func (s *service) endRun() {
 }
 
 func (s *service) events() Events {
-	if s.o.Events == nil {
+	if s.options.Events == nil {
 		return noEvents{}
 	}
-	return s.o.Events
+	return s.options.Events
 }
 
 // noEvents discards all events.
 type noEvents struct{}
 
 func (noEvents) RunStarted(jobRun)            {}
-func (noEvents) RunEnded(jobRun, result)      {}
-func (noEvents) StateChanged(state)           {}
+func (noEvents) RunEnded(jobRun, jobResult)   {}
+func (noEvents) StateChanged(runnerState)     {}
 func (noEvents) Alerted(Alert)                {}
 func (noEvents) Restored(string, catalog.Run) {}

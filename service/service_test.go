@@ -30,22 +30,22 @@ type journal struct {
 	runs    []string // kind outcome
 	started int
 	alerts  []string // name, or name over
-	states  map[string]state
+	states  map[string]runnerState
 }
 
 func (j *journal) RunStarted(jobRun) { j.mu.Lock(); defer j.mu.Unlock(); j.started++ }
 
-func (j *journal) RunEnded(r jobRun, res result) {
+func (j *journal) RunEnded(r jobRun, res jobResult) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.runs = append(j.runs, string(r.Kind)+" "+string(res.Outcome))
 }
 
-func (j *journal) StateChanged(s state) {
+func (j *journal) StateChanged(s runnerState) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.states == nil {
-		j.states = map[string]state{}
+		j.states = map[string]runnerState{}
 	}
 	j.states[s.Cluster] = s
 }
@@ -98,7 +98,7 @@ func (j *journal) told() string {
 	return strings.Join(j.alerts, ", ")
 }
 
-func (j *journal) state(cluster string) state {
+func (j *journal) state(cluster string) runnerState {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.states[cluster]
@@ -113,7 +113,7 @@ var (
 	errSilent = errors.New("no member answers")
 )
 
-func daemonClassify(err error) (Outcome, reason) {
+func daemonClassify(err error) (Outcome, failureReason) {
 	switch {
 	case errors.Is(err, errHeld):
 		return skipped, held
@@ -153,8 +153,8 @@ func every(t testing.TB, specs ...string) schedules.Schedule {
 }
 
 // recorded is work that leaves a record as the real one does.
-func recorded(repo *repository.Repository, kind string, work func(ctx context.Context) (CaptureReport, error)) Work {
-	return func(ctx context.Context, _ *slog.Logger, id string) (CaptureReport, error) {
+func recorded(repo *repository.Repository, kind string, work func(ctx context.Context) (JobReport, error)) Work {
+	return func(ctx context.Context, _ *slog.Logger, id string) (JobReport, error) {
 		started := time.Now().UTC()
 		report, err := work(ctx)
 		outcome := "ok"
@@ -172,7 +172,7 @@ func recorded(repo *repository.Repository, kind string, work func(ctx context.Co
 	}
 }
 
-func done(context.Context) (CaptureReport, error) { return CaptureReport{}, nil }
+func done(context.Context) (JobReport, error) { return JobReport{}, nil }
 
 // serve runs a service in the background; stop ends it and waits.
 func serve(t *testing.T, o serviceOptions, clusters ...clusterJobs) (s *service, j *journal, stop func()) {
@@ -205,7 +205,7 @@ func TestChainAndMakingUp(t *testing.T) {
 			KindSnapshot: {Schedule: every(t, "0 * * * *"), Record: "backup", Work: recorded(repo, "backup", done)},
 			KindExpire:   {After: KindSnapshot, Record: "expire", Work: recorded(repo, "expire", done)},
 			KindCopy: {After: KindExpire,
-				Work: func(context.Context, *slog.Logger, string) (CaptureReport, error) { return CaptureReport{}, nil }},
+				Work: func(context.Context, *slog.Logger, string) (JobReport, error) { return JobReport{}, nil }},
 			KindDrill: {Schedule: every(t, "@monthly")},
 		}}
 		_, j, stop := serve(t, serviceOptions{}, c)
@@ -283,11 +283,11 @@ func TestUnusualRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clusterJobs{Name: "dcs", Repository: memoryRepository(t, "dcs"), Deadline: time.Hour, Jobs: map[Kind]job{
 			KindSnapshot: {Schedule: every(t, "0 * * * *"),
-				Work: func(context.Context, *slog.Logger, string) (CaptureReport, error) { return CaptureReport{}, nil }},
+				Work: func(context.Context, *slog.Logger, string) (JobReport, error) { return JobReport{}, nil }},
 			KindExpire: {After: KindSnapshot,
-				Work: func(context.Context, *slog.Logger, string) (CaptureReport, error) { return CaptureReport{}, errOdd }},
+				Work: func(context.Context, *slog.Logger, string) (JobReport, error) { return JobReport{}, errOdd }},
 			KindCopy: {After: KindExpire,
-				Work: func(context.Context, *slog.Logger, string) (CaptureReport, error) { return CaptureReport{}, nil }},
+				Work: func(context.Context, *slog.Logger, string) (JobReport, error) { return JobReport{}, nil }},
 		}}
 		_, j, stop := serve(t, serviceOptions{}, c)
 		defer stop()
@@ -309,12 +309,12 @@ func TestDrillsWaitForTheBackup(t *testing.T) {
 		c := clusterJobs{Name: "dcs", Repository: repo, Jobs: map[Kind]job{
 			KindDrill: {Schedule: every(t, "0 9 1 */3 *"), Record: "drill", Work: recorded(repo, "drill", done)},
 			KindSnapshot: {Schedule: every(t, "*/20 * * * *"), Record: "backup",
-				Work: recorded(repo, "backup", func(ctx context.Context) (CaptureReport, error) {
+				Work: recorded(repo, "backup", func(ctx context.Context) (JobReport, error) {
 					time.Sleep(time.Duration(takes.Load()))
 					if down.Load() {
-						return CaptureReport{}, errStore
+						return JobReport{}, errStore
 					}
-					return CaptureReport{}, stored(ctx, repo)
+					return JobReport{}, stored(ctx, repo)
 				})},
 		}}
 		down.Store(true)
@@ -366,8 +366,8 @@ func TestFailuresAreToldAndTheirEnd(t *testing.T) {
 		now := func(err error) { result.Store(&err) }
 		c := clusterJobs{Name: "dcs", Repository: repo, Deadline: time.Hour, Jobs: map[Kind]job{
 			KindSnapshot: {Schedule: every(t, "*/10 * * * *"), Record: "backup",
-				Work: recorded(repo, "backup", func(context.Context) (CaptureReport, error) {
-					return CaptureReport{}, *result.Load()
+				Work: recorded(repo, "backup", func(context.Context) (JobReport, error) {
+					return JobReport{}, *result.Load()
 				})}}}
 		now(errStore)
 		_, j, stop := serve(t, serviceOptions{}, c)
@@ -408,7 +408,7 @@ func TestAMissedObjectiveIsToldAsOne(t *testing.T) {
 			clusterJobs{Name: "dcs", Repository: repo,
 				Jobs: map[Kind]job{KindDrill: {Schedule: every(t, "@every 1h"), Record: "drill",
 					Work: recorded(repo, "drill",
-						func(context.Context) (r CaptureReport, err error) { err, missed = missed, nil; return r, err })}}})
+						func(context.Context) (r JobReport, err error) { err, missed = missed, nil; return r, err })}}})
 		defer stop()
 		time.Sleep(time.Minute)
 		if open := s.problems.list("dcs"); len(open) != 1 || open[0].Name != "drill_partly" ||
@@ -428,9 +428,9 @@ func TestABackupThatExistsIsNoFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clusterJobs{Name: "dcs", Repository: memoryRepository(t, "dcs"), Deadline: time.Minute,
 			Jobs: map[Kind]job{KindSnapshot: {Schedule: every(t, "@hourly"),
-				Work: func(ctx context.Context, _ *slog.Logger, _ string) (CaptureReport, error) {
+				Work: func(ctx context.Context, _ *slog.Logger, _ string) (JobReport, error) {
 					<-ctx.Done()
-					return CaptureReport{Backup: "b1"}, fmt.Errorf("%w: %w", errPart, ctx.Err())
+					return JobReport{Backup: "b1"}, fmt.Errorf("%w: %w", errPart, ctx.Err())
 				}}}}
 		_, j, stop := serve(t, serviceOptions{}, c)
 		defer stop()
@@ -446,11 +446,11 @@ func TestABackupThatExistsIsNoFailure(t *testing.T) {
 func TestSuspiciousBackupsStayReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		repo := memoryRepository(t, "dcs")
-		reports := []CaptureReport{{Backup: "b1", Alerts: []string{"the key count fell by half"}}, {Backup: "b2"},
+		reports := []JobReport{{Backup: "b1", Alerts: []string{"the key count fell by half"}}, {Backup: "b2"},
 			{Backup: "b3", Alerts: []string{"the key count fell by half"}}}
 		c := clusterJobs{Name: "dcs", Repository: repo,
 			Jobs: map[Kind]job{KindSnapshot: {Schedule: every(t, "0 * * * *"), Record: "backup",
-				Work: recorded(repo, "backup", func(context.Context) (r CaptureReport, err error) {
+				Work: recorded(repo, "backup", func(context.Context) (r JobReport, err error) {
 					if len(reports) > 0 {
 						r, reports = reports[0], reports[1:]
 					}
@@ -459,7 +459,7 @@ func TestSuspiciousBackupsStayReported(t *testing.T) {
 		s, j, stop := serve(t, serviceOptions{}, c)
 		time.Sleep(12 * time.Hour)
 		if open := s.problems.list("dcs"); len(open) != 1 || open[0].Name != SuspiciousBackup ||
-			!strings.Contains(open[0].What, "b1: the key count fell") || j.told() != suspicion {
+			!strings.Contains(open[0].What, "b1: the key count fell") || j.told() != suspiciousLine {
 			t.Errorf("after twelve hours %+v is open, told %q", open, j.told())
 		}
 		stop()
@@ -471,11 +471,11 @@ func TestSuspiciousBackupsStayReported(t *testing.T) {
 			t.Errorf("the next leader reports %+v", open)
 		}
 		time.Sleep(13 * time.Hour) // since the first, and not since the last that showed it
-		if j.told() != suspicion {
+		if j.told() != suspiciousLine {
 			t.Errorf("a day after the first: %q", j.told())
 		}
 		time.Sleep(3 * time.Hour)
-		if j.told() != suspicion+", "+SuspiciousBackup+" over" {
+		if j.told() != suspiciousLine+", "+SuspiciousBackup+" over" {
 			t.Errorf("a day after the last: %q", j.told())
 		}
 	})
@@ -486,8 +486,8 @@ func TestRecordOfDoubtsLacksTheOptionsOfTheCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const own, portable = "see requorum -c own.yaml check dcs", "see requorum check dcs"
 		repo := memoryRepository(t, "dcs")
-		work := recorded(repo, "backup", func(context.Context) (CaptureReport, error) {
-			return CaptureReport{Backup: "b1", Alerts: []string{own}, PortableAlerts: []string{portable}}, nil
+		work := recorded(repo, "backup", func(context.Context) (JobReport, error) {
+			return JobReport{Backup: "b1", Alerts: []string{own}, PortableAlerts: []string{portable}}, nil
 		})
 		s, _, stop := serve(t, serviceOptions{}, clusterJobs{Name: "dcs", Repository: repo,
 			Jobs: map[Kind]job{KindSnapshot: {Schedule: every(t, "0 * * * *"), Record: "backup", Work: work}}})
@@ -508,8 +508,8 @@ func TestRecordOfDoubtsLacksTheOptionsOfTheCall(t *testing.T) {
 func TestRestoreEndsSuspicion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		repo := memoryRepository(t, "dcs")
-		work := recorded(repo, "backup", func(context.Context) (CaptureReport, error) {
-			return CaptureReport{Backup: "b1", Alerts: []string{"the cluster was started empty"}}, nil
+		work := recorded(repo, "backup", func(context.Context) (JobReport, error) {
+			return JobReport{Backup: "b1", Alerts: []string{"the cluster was started empty"}}, nil
 		})
 		_, j, stop := serve(t, serviceOptions{}, clusterJobs{Name: "dcs", Repository: repo,
 			Jobs: map[Kind]job{KindSnapshot: {Schedule: every(t, "0 * * * *"), Record: "backup", Work: work}}})
@@ -521,7 +521,7 @@ func TestRestoreEndsSuspicion(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Minute)
-		if want := suspicion + ", " + SuspiciousBackup + " over"; j.told() != want {
+		if want := suspiciousLine + ", " + SuspiciousBackup + " over"; j.told() != want {
 			t.Errorf("it has reported %q, want %q", j.told(), want)
 		}
 	})
@@ -532,8 +532,8 @@ func TestRestoreHasTimeToBeRecorded(t *testing.T) {
 	for _, isRecorded := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			repo := memoryRepository(t, "dcs")
-			work := recorded(repo, "backup", func(context.Context) (CaptureReport, error) {
-				return CaptureReport{Backup: "b1", Alerts: []string{message.UnrecordedRestore}}, nil
+			work := recorded(repo, "backup", func(context.Context) (JobReport, error) {
+				return JobReport{Backup: "b1", Alerts: []string{message.UnrecordedRestore}}, nil
 			})
 			_, j, stop := serve(t, serviceOptions{}, clusterJobs{Name: "dcs", Repository: repo,
 				Jobs: map[Kind]job{KindSnapshot: {Schedule: every(t, "0 * * * *"), Record: "backup", Work: work}}})
@@ -544,7 +544,7 @@ func TestRestoreHasTimeToBeRecorded(t *testing.T) {
 				t.Errorf("before the time is up, it has reported %q", j.told())
 			}
 
-			want := suspicion
+			want := suspiciousLine
 			if isRecorded {
 				want = ""
 				restore := catalog.Run{ID: catalog.NewID(catalog.KindRun), Kind: catalog.RestoreRecords, Outcome: "ok",
@@ -569,9 +569,9 @@ func TestSuspiciousBackupIsAcknowledged(t *testing.T) {
 		backups := 0
 		c := clusterJobs{Name: "dcs", Repository: repo,
 			Jobs: map[Kind]job{KindSnapshot: {Schedule: every(t, "0 * * * *"), Record: "backup",
-				Work: recorded(repo, "backup", func(context.Context) (CaptureReport, error) {
+				Work: recorded(repo, "backup", func(context.Context) (JobReport, error) {
 					backups++
-					r := CaptureReport{Backup: fmt.Sprintf("b%d", backups)}
+					r := JobReport{Backup: fmt.Sprintf("b%d", backups)}
 					if backups == 1 || backups == 5 {
 						r.Alerts = []string{"the key count fell by half"}
 					}
@@ -591,7 +591,7 @@ func TestSuspiciousBackupIsAcknowledged(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Minute)
-		if want := suspicion + ", " + SuspiciousBackup + " over"; j.told() != want {
+		if want := suspiciousLine + ", " + SuspiciousBackup + " over"; j.told() != want {
 			t.Errorf("two minutes after somebody acknowledged it told %q, want %q", j.told(), want)
 		}
 		stop()
@@ -613,15 +613,15 @@ func TestReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		repo := memoryRepository(t, "dcs")
 		var running, most, finished atomic.Int32
-		slow := func(ctx context.Context) (CaptureReport, error) {
+		slow := func(ctx context.Context) (JobReport, error) {
 			most.Store(max(most.Load(), running.Add(1)))
 			defer running.Add(-1)
 			select {
 			case <-ctx.Done():
-				return CaptureReport{}, ctx.Err()
+				return JobReport{}, ctx.Err()
 			case <-time.After(30 * time.Minute):
 				finished.Add(1)
-				return CaptureReport{}, nil
+				return JobReport{}, nil
 			}
 		}
 		with := func(settings, cron string) clusterJobs {
@@ -691,14 +691,14 @@ func TestRemovedCluster(t *testing.T) {
 func TestReturnedClusterKeepsProblems(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		repo := memoryRepository(t, "dcs")
-		slow := func(context.Context) (CaptureReport, error) {
+		slow := func(context.Context) (JobReport, error) {
 			time.Sleep(time.Hour)
-			return CaptureReport{}, nil
+			return JobReport{}, nil
 		}
-		suspicious := func(context.Context) (CaptureReport, error) {
-			return CaptureReport{Backup: "b1", Alerts: []string{"the key count fell by half"}}, nil
+		suspicious := func(context.Context) (JobReport, error) {
+			return JobReport{Backup: "b1", Alerts: []string{"the key count fell by half"}}, nil
 		}
-		with := func(settings string, kind Kind, record string, work func(context.Context) (CaptureReport,
+		with := func(settings string, kind Kind, record string, work func(context.Context) (JobReport,
 			error)) clusterJobs {
 			return clusterJobs{Name: "dcs", Settings: settings, Repository: repo, Jobs: map[Kind]job{
 				kind: {Schedule: every(t, "@daily"), Record: record, Work: recorded(repo, record, work)}}}
@@ -716,7 +716,7 @@ func TestReturnedClusterKeepsProblems(t *testing.T) {
 		if open := s.problems.list("dcs"); len(open) != 1 || open[0].Name != SuspiciousBackup {
 			t.Errorf("after the old run ended, %+v is open", open)
 		}
-		if want := "cluster_removed, cluster_removed over, " + suspicion; j.told() != want {
+		if want := "cluster_removed, cluster_removed over, " + suspiciousLine; j.told() != want {
 			t.Errorf("reported %q, want %q", j.told(), want)
 		}
 	})
@@ -733,7 +733,7 @@ func TestStopping(t *testing.T) {
 	}{
 		{"a run that ends in time is finished", 20 * time.Second, 20 * time.Second, "snapshot ok", 0},
 		{"one that does not is stopped", time.Hour, 30 * time.Second, "snapshot stopped", 0},
-		{"after a reload that asks for more patience it is finished", time.Hour, time.Hour, "snapshot ok",
+		{"after a reload that asks for more time it is finished", time.Hour, time.Hour, "snapshot ok",
 			2 * time.Hour},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -742,17 +742,17 @@ func TestStopping(t *testing.T) {
 				s, j, stop := serve(t, serviceOptions{Grace: 30 * time.Second}, clusterJobs{Name: "dcs", Repository: repo,
 					Jobs: map[Kind]job{
 						KindSnapshot: {Schedule: every(t, "@hourly"),
-							Work: func(ctx context.Context, _ *slog.Logger, _ string) (CaptureReport, error) {
+							Work: func(ctx context.Context, _ *slog.Logger, _ string) (JobReport, error) {
 								select {
 								case <-ctx.Done():
-									return CaptureReport{}, context.Cause(ctx)
+									return JobReport{}, context.Cause(ctx)
 								case <-time.After(c.takes):
-									return CaptureReport{}, nil
+									return JobReport{}, nil
 								}
 							}},
 						KindExpire: {After: KindSnapshot,
-							Work: func(context.Context, *slog.Logger, string) (CaptureReport, error) {
-								return CaptureReport{}, nil
+							Work: func(context.Context, *slog.Logger, string) (JobReport, error) {
+								return JobReport{}, nil
 							}}}})
 				if c.grace > 0 {
 					s.Limit(4, c.grace)
@@ -795,7 +795,7 @@ func TestWatching(t *testing.T) {
 		repo := memoryRepository(t, "dcs")
 		e := &eye{problems: []message.Finding{{Name: "quorum", Severity: message.Critical, What: "one more and it is gone"}}}
 		var closed atomic.Int32
-		c := clusterJobs{Name: "dcs", Repository: repo, Interval: 15 * time.Second, Patience: time.Minute,
+		c := clusterJobs{Name: "dcs", Repository: repo, Interval: 15 * time.Second, Timeout: time.Minute,
 			Watch: func() (Watcher, func(), error) { return e, func() { closed.Add(1) }, nil },
 			Judge: func(_ time.Time, s Stored) []message.Finding {
 				if len(s.Snaps) == 0 {
@@ -841,7 +841,7 @@ func TestWatchingBeginsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var tries atomic.Int32
 		_, j, stop := serve(t, serviceOptions{}, clusterJobs{Name: "dcs", Repository: memoryRepository(t, "dcs"),
-			Interval: 15 * time.Second, Patience: time.Minute,
+			Interval: 15 * time.Second, Timeout: time.Minute,
 			Watch: func() (Watcher, func(), error) {
 				if tries.Add(1) <= 3 {
 					return nil, nil, errors.New("backup.pem is not there")
@@ -933,12 +933,12 @@ func TestRoles(t *testing.T) {
 		e := &election{roles: make(chan schedules.Term), ctxs: make(chan context.Context)}
 		c := clusterJobs{Name: "dcs", Repository: repo,
 			Jobs: map[Kind]job{KindSnapshot: {Schedule: every(t, "*/10 * * * *"), Record: "backup",
-				Work: recorded(repo, "backup", func(ctx context.Context) (CaptureReport, error) {
+				Work: recorded(repo, "backup", func(ctx context.Context) (JobReport, error) {
 					select {
 					case <-ctx.Done():
-						return CaptureReport{}, ctx.Err()
+						return JobReport{}, ctx.Err()
 					case <-time.After(2 * time.Minute):
-						return CaptureReport{}, nil
+						return JobReport{}, nil
 					}
 				})}}}
 		_, j, stop := serve(t, serviceOptions{Elector: e}, c)
@@ -1017,9 +1017,9 @@ func TestNothingIsToldAfterTheTerm(t *testing.T) {
 func TestDemand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clusterJobs{Name: "dcs", Repository: memoryRepository(t, "dcs"),
-			Jobs: map[Kind]job{KindSnapshot: {Work: func(context.Context, *slog.Logger, string) (CaptureReport, error) {
+			Jobs: map[Kind]job{KindSnapshot: {Work: func(context.Context, *slog.Logger, string) (JobReport, error) {
 				time.Sleep(time.Minute)
-				return CaptureReport{}, nil
+				return JobReport{}, nil
 			}}}}
 		s, j, stop := serve(t, serviceOptions{Grace: time.Hour}, c)
 		if err := s.Demand("dcs"); err != nil {
@@ -1045,5 +1045,5 @@ func TestDemand(t *testing.T) {
 	})
 }
 
-// suspicion is how the journal shows a suspicious backup, with its possible cause.
-const suspicion = SuspiciousBackup + " by " + string(check.ProblemWentBack)
+// suspiciousLine is how the journal shows a suspicious backup, with its possible cause.
+const suspiciousLine = SuspiciousBackup + " by " + string(check.ProblemWentBack)

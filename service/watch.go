@@ -69,38 +69,38 @@ type watcher struct {
 	losses    *lossWatch
 
 	repo      *repository.Repository
-	histories *histories
+	histories *historyCache
 	readAt    time.Time      // when readStores was last called
 	restores  []catalog.Hold // that run, while members are missing
 	log       *slog.Logger
 }
 
 // watch returns a watcher of the cluster and its agents, and the function that closes it.
-func (c clusterWork) watch() (Watcher, func(), error) {
-	name := c.Config.Name
-	client, err := c.Check.Connect(nil)
+func (cw clusterWork) watch() (Watcher, func(), error) {
+	name := cw.Config.Name
+	client, err := cw.Check.Connect(nil)
 	if err != nil {
 		return nil, nil, err
 	}
-	log := c.program.Log.With("cluster", name)
-	configured, err := c.Agents()
+	log := cw.program.Log.With("cluster", name)
+	configured, err := cw.Agents()
 	if err != nil {
 		log.Warn("the page shows no agents", "error", err) // check reports it, too
 	}
-	thresholds := c.Check.Thresholds
+	thresholds := cw.Check.Thresholds
 	thresholds.Reboot = rebootTime
-	search, losses := c.newSearchWatch(client), c.newLossWatch(configured)
+	search, losses := cw.newSearchWatch(client), cw.newLossWatch(configured)
 	w := &watcher{name: name, client: client, tracker: check.NewTracker(name, thresholds),
-		names: c.Check.MemberNames, agents: configured, repo: c.Repository, log: log, quota: thresholds.Quota,
-		histories: c.histories, wentBack: c.wentBack, search: search, losses: losses,
-		endpoints: endpointWatch{repo: c.Repository, typed: client.Endpoints()},
-		runs:      runWatch{progress: c.progress, cluster: name, settle: thresholds.Streak},
+		names: cw.Check.MemberNames, agents: configured, repo: cw.Repository, log: log, quota: thresholds.Quota,
+		histories: cw.histories, wentBack: cw.wentBack, search: search, losses: losses,
+		endpoints: endpointWatch{repo: cw.Repository, typed: client.Endpoints()},
+		runs:      runWatch{progress: cw.progress, cluster: name, settle: thresholds.Streak},
 		accepted: func(o diagnosis.Survey) {
-			c.events.metrics.Observed(name, o)
-			c.Observed(o)
+			cw.events.metrics.Observed(name, o)
+			cw.Observed(o)
 		}}
-	return c.newLeaderWatcher(w, client), func() {
-		c.leaderless.Store(nil)
+	return cw.newLeaderWatcher(w, client), func() {
+		cw.leaderless.Store(nil)
 		losses.stop()
 		search.stop()
 		_ = client.Close()

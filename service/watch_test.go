@@ -50,7 +50,7 @@ func TestLostQuorumDuringRestore(t *testing.T) {
 		Connect: func([]string) (*etcd.Client, error) {
 			return etcd.Dial(etcd.Options{Endpoints: []string{endpoint}})
 		}}
-	work := clusterWork{lineEnds: new(atomic.Pointer[lineEnds]), histories: &histories{backups: repo},
+	work := clusterWork{lineEnds: new(atomic.Pointer[lineEnds]), histories: &historyCache{backups: repo},
 		program: program{Log: slog.New(slog.DiscardHandler)}, progress: newRunProgress(),
 		Config: &config.Cluster{Name: "dcs"}, Check: target, Repository: repo,
 		leaderless: new(atomic.Pointer[[]message.Finding]),

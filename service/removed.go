@@ -12,9 +12,9 @@ import (
 // mistake.
 const removedFor = 24 * time.Hour
 
-// removals are the clusters that this replica backed up until a reload took them out of the configuration. The
+// removedClusters are the clusters that this replica backed up until a reload took them out of the configuration. The
 // service's mutex guards them.
-type removals struct {
+type removedClusters struct {
 	clusters []string // sorted
 	last     time.Time
 }
@@ -23,12 +23,12 @@ type removals struct {
 func (s *service) reportRemoved(cluster string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.units[cluster] != nil || slices.Contains(s.removed.clusters, cluster) {
+	if s.runners[cluster] != nil || slices.Contains(s.removed.clusters, cluster) {
 		return
 	}
 	s.removed.clusters = append(s.removed.clusters, cluster)
 	slices.Sort(s.removed.clusters)
-	s.removed.last = s.o.Now()
+	s.removed.last = s.options.Now()
 	s.raiseRemoved()
 }
 
@@ -57,7 +57,7 @@ func (s *service) raiseRemoved() {
 // forgetRemoved ends old reports without a recovery message, because the clusters are not backed up again. The caller
 // has locked the mutex.
 func (s *service) forgetRemoved() {
-	if len(s.removed.clusters) > 0 && s.o.Now().Sub(s.removed.last) >= removedFor {
+	if len(s.removed.clusters) > 0 && s.options.Now().Sub(s.removed.last) >= removedFor {
 		s.removed.clusters = nil
 		s.problems.drop("", ClusterRemoved)
 	}

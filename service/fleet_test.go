@@ -81,23 +81,23 @@ func BenchmarkFleet(b *testing.B) {
 		repos[i] = memoryRepository(b, fmt.Sprintf("c%04d", i))
 	}
 	work := func(repo *repository.Repository) Work {
-		return func(ctx context.Context, _ *slog.Logger, id string) (CaptureReport, error) {
+		return func(ctx context.Context, _ *slog.Logger, id string) (JobReport, error) {
 			started := time.Now().UTC()
 			h := fnv.New32a()
 			h.Write([]byte(id))
 			select {
 			case <-ctx.Done():
-				return CaptureReport{}, ctx.Err()
+				return JobReport{}, ctx.Err()
 			case <-time.After(time.Second + time.Duration(h.Sum32()%2000)*time.Millisecond):
 			}
-			return CaptureReport{}, repo.Record(ctx, catalog.Run{ID: id, Kind: "backup", Outcome: "ok",
+			return JobReport{}, repo.Record(ctx, catalog.Run{ID: id, Kind: "backup", Outcome: "ok",
 				Cluster: repo.Cluster(),
 				Started: started})
 		}
 	}
 	all := make([]clusterJobs, clusters)
 	for i, repo := range repos {
-		all[i] = clusterJobs{Name: repo.Cluster(), Repository: repo, Interval: 15 * time.Second, Patience: time.Minute,
+		all[i] = clusterJobs{Name: repo.Cluster(), Repository: repo, Interval: 15 * time.Second, Timeout: time.Minute,
 			Jitter: time.Minute, Deadline: time.Hour,
 			Watch: func() (Watcher, func(), error) { return &eye{}, func() {}, nil },
 			Jobs:  map[Kind]job{KindSnapshot: {Schedule: schedule, Record: "backup", Work: work(repo)}}}

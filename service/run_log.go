@@ -40,7 +40,7 @@ func logStart(ctx context.Context, log *slog.Logger, run jobRun) {
 		"late", run.Started.Sub(run.Due).Round(time.Millisecond), "attempt", run.Attempt, "why", string(run.extra))
 }
 
-func logEnd(ctx context.Context, log *slog.Logger, run jobRun, r result) {
+func logEnd(ctx context.Context, log *slog.Logger, run jobRun, r jobResult) {
 	noun, took := runNouns[run.Kind], r.Ended.Sub(run.Started).Round(time.Millisecond)
 	log = log.With("outcome", string(r.Outcome), "reason", string(r.Reason), "took", took)
 	switch {

@@ -37,17 +37,17 @@ const backupSource = "stored"
 
 // watchBackups lists the stores regularly. It judges the backups after each listing, and each minute, also while a
 // store hangs.
-func (u *unit) watchBackups(ctx context.Context, stop <-chan struct{}, c clusterJobs, term int) {
+func (cr *clusterRunner) watchBackups(ctx context.Context, stop <-chan struct{}, c clusterJobs, term int) {
 	if c.Capture != nil && c.Judge != nil {
-		c.Judge = u.judgeWithCapture(c)
+		c.Judge = cr.judgeWithCapture(c)
 	}
 	listed := make(chan struct{}, 1)
 	var listing sync.WaitGroup
 	defer listing.Wait()
-	listing.Go(func() { u.listRegularly(ctx, stop, c, term, listed) })
+	listing.Go(func() { cr.listRegularly(ctx, stop, c, term, listed) })
 	tick := time.NewTicker(judgeInterval)
 	defer tick.Stop()
-	began := u.s.o.Now()
+	began := cr.service.options.Now()
 	var unsure time.Time // since when a listing is awaited, or zero
 	for {
 		select {
@@ -58,15 +58,15 @@ func (u *unit) watchBackups(ctx context.Context, stop <-chan struct{}, c cluster
 		case <-listed:
 		case <-tick.C:
 		}
-		u.duringTerm(term, func() { unsure = u.judgeBackups(c, began, unsure) })
+		cr.duringTerm(term, func() { unsure = cr.judgeBackups(c, began, unsure) })
 	}
 }
 
 // judgeBackups reports the problems of backups and runs. If a problem may only be due to an old listing, judgeBackups
 // requests a new one, and reports the problem when that has not ended in time. unsure and the result are since when
 // such a listing is awaited, or zero. began is the start of the generation.
-func (u *unit) judgeBackups(c clusterJobs, began, unsure time.Time) time.Time {
-	state, now := u.current(), u.s.o.Now()
+func (cr *clusterRunner) judgeBackups(c clusterJobs, began, unsure time.Time) time.Time {
+	state, now := cr.current(), cr.service.options.Now()
 	if c.Judge != nil && state.Stored != nil {
 		found, outdated := judgeStored(c, *state.Stored, now)
 		switch {
@@ -74,34 +74,34 @@ func (u *unit) judgeBackups(c clusterJobs, began, unsure time.Time) time.Time {
 			unsure = time.Time{}
 		case unsure.IsZero():
 			unsure = now
-			signal(u.listNow)
+			signal(cr.listNow)
 		case now.Sub(unsure) >= smallTimeout: // a store hangs
 			found = append(found, outdated...)
 		}
-		isEarly := u.awaitsFirstBackup(c, *state.Stored, began)
+		isEarly := cr.awaitsFirstBackup(c, *state.Stored, began)
 		undecided := func(name message.Code) bool { return isEarly && name == check.ProblemRPO }
 		found = slices.DeleteFunc(found, func(p message.Finding) bool { return undecided(p.Name) })
-		u.s.problems.update(c.Name, backupSource, undecided, u.addCause(found))
+		cr.service.problems.update(c.Name, backupSource, undecided, cr.addCause(found))
 	}
-	u.reportRuns(c, state.Stored, now)
-	u.s.problems.set(c.Name, "due", u.missedRuns(state.Next, now)...)
+	cr.reportRuns(c, state.Stored, now)
+	cr.service.problems.set(c.Name, "due", cr.missedRuns(state.Next, now)...)
 	return unsure
 }
 
 // awaitsFirstBackup reports whether a listing has no good backup, and the first one of this service is about to begin,
 // is under way, or is newer than the listing. began is the start of the generation.
-func (u *unit) awaitsFirstBackup(c clusterJobs, stored Stored, began time.Time) bool {
+func (cr *clusterRunner) awaitsFirstBackup(c clusterJobs, stored Stored, began time.Time) bool {
 	if _, exists := catalog.Newest(stored.Snaps); exists {
 		return false
 	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if !u.tried.IsZero() {
-		return u.state.lastBackup != "" && !stored.begun.After(u.tried)
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	if !cr.tried.IsZero() {
+		return cr.state.lastBackup != "" && !stored.begun.After(cr.tried)
 	}
 	limit := began.Add(firstBaseTime)
-	isPlanned := c.Capture != nil || !c.Jobs[KindSnapshot].Schedule.IsZero() && u.state.Next[KindSnapshot].Before(limit)
-	return !u.started[KindSnapshot].IsZero() || isPlanned && u.s.o.Now().Before(limit)
+	isPlanned := c.Capture != nil || !c.Jobs[KindSnapshot].Schedule.IsZero() && cr.state.Next[KindSnapshot].Before(limit)
+	return !cr.started[KindSnapshot].IsZero() || isPlanned && cr.service.options.Now().Before(limit)
 }
 
 // judgeStored returns the problems of the backups. outdated are the problems that only the time since the last
@@ -123,11 +123,11 @@ func judgeStored(c clusterJobs, stored Stored, now time.Time) (found, outdated [
 }
 
 // addCause sets the cause of a missed RPO if the cluster is down, so that no backup can be taken.
-func (u *unit) addCause(problems []message.Finding) []message.Finding {
-	u.mu.Lock()
-	defer u.mu.Unlock()
+func (cr *clusterRunner) addCause(problems []message.Finding) []message.Finding {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
 	for i, p := range problems {
-		if u.seen.Down && p.Name == check.ProblemRPO {
+		if cr.seen.Down && p.Name == check.ProblemRPO {
 			problems[i].Cause = check.ProblemQuorum
 		}
 	}
@@ -135,13 +135,13 @@ func (u *unit) addCause(problems []message.Finding) []message.Finding {
 }
 
 // missedRuns returns the problem that runs are due but have not begun, or nothing.
-func (u *unit) missedRuns(next map[Kind]time.Time, now time.Time) []message.Finding {
-	u.mu.Lock()
-	defer u.mu.Unlock()
+func (cr *clusterRunner) missedRuns(next map[Kind]time.Time, now time.Time) []message.Finding {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
 	var waiting []string
 	for _, kind := range kinds {
-		if at := next[kind]; !at.IsZero() && now.Sub(at) > lateAfter && u.started[kind].Before(at) {
-			waiting = append(waiting, fmt.Sprintf("%s of %s has been due since %s and has not begun", kind, u.name,
+		if at := next[kind]; !at.IsZero() && now.Sub(at) > lateAfter && cr.started[kind].Before(at) {
+			waiting = append(waiting, fmt.Sprintf("%s of %s has been due since %s and has not begun", kind, cr.name,
 				at.UTC().Format(time.RFC3339)))
 		}
 	}
@@ -153,19 +153,19 @@ func (u *unit) missedRuns(next map[Kind]time.Time, now time.Time) []message.Find
 }
 
 // listRegularly lists the stores now, on request, and in intervals. It sends a signal to listed after each listing.
-func (u *unit) listRegularly(ctx context.Context, stop <-chan struct{}, c clusterJobs, term int,
+func (cr *clusterRunner) listRegularly(ctx context.Context, stop <-chan struct{}, c clusterJobs, term int,
 	listed chan<- struct{}) {
 	recalled := false
 	for {
-		if !recalled || len(u.doubted()) > 0 { // a person can have acknowledged them
-			recalled = u.recall(ctx, c, term)
+		if !recalled || len(cr.suspicionRecords()) > 0 { // a person can have acknowledged them
+			recalled = cr.recall(ctx, c, term)
 		}
 		next := listInterval
-		if !u.listStores(ctx, stop, c, term) {
+		if !cr.listStores(ctx, stop, c, term) {
 			next = retryInterval
 		}
 		signal(listed)
-		if !u.waitListing(ctx, stop, c, next) {
+		if !cr.waitListing(ctx, stop, c, next) {
 			return
 		}
 	}
@@ -175,7 +175,8 @@ func (u *unit) listRegularly(ctx context.Context, stop <-chan struct{}, c cluste
 // a minute if the backups have a critical problem or the readiness has failed, which a person or another replica may
 // solve, while a restore runs, or if a person has acknowledged a restore or a suspicious backup. It returns false if
 // stop is closed or ctx ends.
-func (u *unit) waitListing(ctx context.Context, stop <-chan struct{}, c clusterJobs, next time.Duration) bool {
+func (cr *clusterRunner) waitListing(ctx context.Context, stop <-chan struct{}, c clusterJobs, next time.Duration,
+) bool {
 	due := time.After(next)
 	tick := time.NewTicker(retryInterval)
 	defer tick.Stop()
@@ -185,15 +186,16 @@ func (u *unit) waitListing(ctx context.Context, stop <-chan struct{}, c clusterJ
 			return false
 		case <-stop:
 			return false
-		case <-u.listNow:
+		case <-cr.listNow:
 			return true
 		case <-due:
 			return true
 		case <-tick.C:
-			stored := u.current().Stored
+			stored := cr.current().Stored
 			mayEnd := stored != nil && (stored.Readiness.HasFailed() || len(stored.Holds) > 0)
-			mayBegin := len(u.doubted()) > 0 && !u.s.problems.critical(c.Name, doubtSource) // see timeToRecord
-			if mayEnd || mayBegin || u.s.problems.critical(c.Name, backupSource) || u.acknowledged(ctx, c) {
+			// See timeToRecord.
+			mayBegin := len(cr.suspicionRecords()) > 0 && !cr.service.problems.critical(c.Name, suspicionSource)
+			if mayEnd || mayBegin || cr.service.problems.critical(c.Name, backupSource) || cr.acknowledged(ctx, c) {
 				return true
 			}
 		}
@@ -202,9 +204,9 @@ func (u *unit) waitListing(ctx context.Context, stop <-chan struct{}, c clusterJ
 
 // acknowledged reports whether a restore or a suspicious backup that is reported has been acknowledged or repaired
 // since the last listing.
-func (u *unit) acknowledged(ctx context.Context, c clusterJobs) bool {
-	open := u.doubted()
-	if stored := u.current().Stored; stored != nil && c.Unproven != nil {
+func (cr *clusterRunner) acknowledged(ctx context.Context, c clusterJobs) bool {
+	open := cr.suspicionRecords()
+	if stored := cr.current().Stored; stored != nil && c.Unproven != nil {
 		for _, r := range stored.Restores {
 			if r.Acknowledged == nil && c.Unproven(r) {
 				open = append(open, r)
@@ -213,21 +215,21 @@ func (u *unit) acknowledged(ctx context.Context, c clusterJobs) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, smallTimeout)
 	defer cancel()
-	return len(findRepaired(ctx, c, u.doubted())) > 0 ||
+	return len(findRepaired(ctx, c, cr.suspicionRecords())) > 0 ||
 		slices.ContainsFunc(open, func(r catalog.Run) bool { return c.Repository.Acknowledged(ctx, r) })
 }
 
 // listStores lists the stores once, and reports whether all of them answered. It ignores the result if stop was closed
 // meanwhile, because another configuration can have other stores.
-func (u *unit) listStores(ctx context.Context, stop <-chan struct{}, c clusterJobs, term int) bool {
-	leave, err := u.s.small.Enter(ctx, "listings")
+func (cr *clusterRunner) listStores(ctx context.Context, stop <-chan struct{}, c clusterJobs, term int) bool {
+	leave, err := cr.service.small.Enter(ctx, "listings")
 	if err != nil {
 		return false
 	}
 	defer leave()
-	stored, listed, isOutdated := u.readStores(ctx, c)
+	stored, listed, isOutdated := cr.readStores(ctx, c)
 	if isOutdated {
-		stored, listed, _ = u.readStores(ctx, c)
+		stored, listed, _ = cr.readStores(ctx, c)
 	}
 	select {
 	case <-ctx.Done():
@@ -236,16 +238,16 @@ func (u *unit) listStores(ctx context.Context, stop <-chan struct{}, c clusterJo
 		return false
 	default:
 	}
-	stored.At, stored.Complete = u.s.o.Now(), stored.SnapsErr == nil
+	stored.At, stored.Complete = cr.service.options.Now(), stored.SnapsErr == nil
 	for _, name := range c.Repository.Stores() {
 		stored.StoreErr[name] = nil
 	}
 	for _, e := range repository.StoreErrors(errors.Join(stored.SnapsErr, stored.HoldsErr)) {
 		stored.StoreErr[e.Store] = e.Err
 	}
-	u.duringTerm(term, func() {
+	cr.duringTerm(term, func() {
 		var restored []catalog.Run
-		u.update(func(s *state) {
+		cr.update(func(s *runnerState) {
 			if s.Stored != nil {
 				stored.addEarlier(*s.Stored)
 				restored = stored.restoredSince(*s.Stored)
@@ -254,9 +256,9 @@ func (u *unit) listStores(ctx context.Context, stop <-chan struct{}, c clusterJo
 				func(b catalog.Snapshot) bool { return b.ID == s.lastBackup && b.Unconfirmed })
 			s.Stored, s.Held = stored, len(stored.Holds) > 0
 		})
-		u.s.reportStores(c.Name, stored.StoreErr)
+		cr.service.reportStores(c.Name, stored.StoreErr)
 		for _, r := range restored {
-			u.s.events().Restored(c.Name, r)
+			cr.service.events().Restored(c.Name, r)
 		}
 	})
 	if c.Listed != nil {
@@ -267,19 +269,20 @@ func (u *unit) listStores(ctx context.Context, stop <-chan struct{}, c clusterJo
 
 // readStores reads the stores once, and also returns the unchanged listing. With its retries that takes long in an
 // outage, so isOutdated reports whether a store that was unreachable at the beginning answers at the end.
-func (u *unit) readStores(ctx context.Context, c clusterJobs) (_ *Stored, _ *history.History, isOutdated bool) {
+func (cr *clusterRunner) readStores(ctx context.Context, c clusterJobs,
+) (_ *Stored, _ *history.History, isOutdated bool) {
 	list, cancel := context.WithTimeout(ctx, smallTimeout)
 	defer cancel()
-	stored := &Stored{begun: u.s.o.Now(), StoreErr: map[string]error{}}
-	old := u.current().Stored
+	stored := &Stored{begun: cr.service.options.Now(), StoreErr: map[string]error{}}
+	old := cr.current().Stored
 	h := history.Load(list, c.Repository)
-	h.Warn(u.s.o.Log.With("cluster", c.Name))
+	h.Warn(cr.service.options.Log.With("cluster", c.Name))
 	stored.History = *check.Readable(list, c.Repository, h)
-	since := u.s.o.Now().Add(-historyHours * time.Hour)
+	since := cr.service.options.Now().Add(-historyHours * time.Hour)
 	records := h.Records(list, since)
 	runs := records.Runs()
 	if records.Covers(since) {
-		stored.Hours = NewHistory(runs, u.s.o.Now())
+		stored.Hours = NewHistory(runs, cr.service.options.Now())
 	}
 	stored.readRestores(list, c, runs, old)
 	for _, r := range runs {

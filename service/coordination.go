@@ -22,15 +22,15 @@ const (
 func (s *service) watchElector(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	patience := leaseTimeout + s.o.Elector.Stagger("coordination", announceWithin)
+	limit := leaseTimeout + s.options.Elector.Stagger("coordination", announceWithin)
 	missing := time.Duration(0)
 	announced := "" // the record that this replica left last
 	for {
-		if lease, _ := s.o.Elector.Connected(); lease {
+		if lease, _ := s.options.Elector.Connected(); lease {
 			missing = 0
 			s.Clear("elector")
-		} else if missing += time.Second; missing >= patience && missing < patience+time.Second {
-			own := s.announce(ctx, s.o.Now().Add(-missing-leaseTimeout), announced)
+		} else if missing += time.Second; missing >= limit && missing < limit+time.Second {
+			own := s.announce(ctx, s.options.Now().Add(-missing-leaseTimeout), announced)
 			if own != "" {
 				announced = own
 			}
@@ -51,7 +51,7 @@ func (s *service) watchElector(ctx context.Context) {
 // last one of this replica.
 func (s *service) announce(ctx context.Context, since time.Time, before string) string {
 	record := catalog.Run{ID: catalog.NewID(catalog.KindRun), Kind: catalog.CoordinationRecords, Outcome: "lost",
-		Host: s.o.Host, Version: s.o.Version, Started: s.o.Now().UTC()}
+		Host: s.options.Host, Version: s.options.Version, Started: s.options.Now().UTC()}
 	units := s.sorted()
 	if len(units) == 0 {
 		return record.ID
@@ -69,7 +69,7 @@ func (s *service) announce(ctx context.Context, since time.Time, before string) 
 		err = c.Repository.Record(ctx, record)
 	}
 	if err != nil {
-		s.o.Log.Warn("other replicas may notify people of the coordination etcd, too", "error", err)
+		s.options.Log.Warn("other replicas may notify people of the coordination etcd, too", "error", err)
 	}
 	return record.ID
 }

@@ -11,20 +11,20 @@ func TestLogOfRuns(t *testing.T) {
 	errFull := errors.New("full")
 	for _, test := range []struct {
 		run    jobRun
-		result result
+		result jobResult
 		want   []string // a part of each line at the default level
 	}{
-		{jobRun{Kind: KindSnapshot, extra: forCapture}, result{Outcome: ok, Backup: "b1"}, []string{
+		{jobRun{Kind: KindSnapshot, extra: forCapture}, jobResult{Outcome: ok, Backup: "b1"}, []string{
 			`INFO msg="taking a backup, as the starting point for saving new writes"`,
 			`INFO msg="stored backup b1 (0s)" outcome=ok`}},
-		{jobRun{Kind: KindSnapshot, extra: onRequest}, result{Outcome: failed, Err: errFull}, []string{
+		{jobRun{Kind: KindSnapshot, extra: onRequest}, jobResult{Outcome: failed, Err: errFull}, []string{
 			`INFO msg="starting an extra backup, because it was requested"`,
 			`ERROR msg="the backup has failed" outcome=failed`}},
-		{jobRun{Kind: KindSnapshot, extra: forMembers}, result{Outcome: partly, Err: errFull}, []string{
+		{jobRun{Kind: KindSnapshot, extra: forMembers}, jobResult{Outcome: partly, Err: errFull}, []string{
 			`INFO msg="starting an extra backup, because the newest backup does not have the present members"`,
 			`ERROR msg="the backup has ended with an error" outcome=partly`}},
-		{jobRun{Kind: KindExpire}, result{Outcome: ok}, nil},
-		{jobRun{Kind: KindExpire}, result{Outcome: skipped, Err: errFull}, []string{
+		{jobRun{Kind: KindExpire}, jobResult{Outcome: ok}, nil},
+		{jobRun{Kind: KindExpire}, jobResult{Outcome: skipped, Err: errFull}, []string{
 			`WARN msg="the deletion of old backups is skipped" outcome=skipped`}},
 	} {
 		var text strings.Builder

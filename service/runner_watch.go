@@ -12,16 +12,16 @@ import (
 )
 
 // watch observes the cluster until stop is closed or ctx ends.
-func (u *unit) watch(ctx context.Context, stop <-chan struct{}, c clusterJobs, term int) {
+func (cr *clusterRunner) watch(ctx context.Context, stop <-chan struct{}, c clusterJobs, term int) {
 	if c.Watch == nil {
 		return
 	}
-	watcher, closeWatcher := u.openWatcher(ctx, stop, c, term)
+	watcher, closeWatcher := cr.openWatcher(ctx, stop, c, term)
 	if watcher == nil {
 		return
 	}
 	defer closeWatcher()
-	revisions := u.recordRevisions(ctx, c)
+	revisions := cr.recordRevisions(ctx, c)
 	defer revisions.writing.Wait()
 	// The first observation is immediate. The time of the second one depends on the cluster, so that a replica does not
 	// ask all clusters together.
@@ -30,7 +30,7 @@ func (u *unit) watch(ctx context.Context, stop <-chan struct{}, c clusterJobs, t
 	failed := 0 // observations in a row
 	var awaited chan struct{}
 	for {
-		limited, cancel := context.WithTimeout(ctx, c.Patience)
+		limited, cancel := context.WithTimeout(ctx, c.Timeout)
 		o, err := watcher.Observe(limited)
 		cancel()
 		switch {
@@ -38,17 +38,17 @@ func (u *unit) watch(ctx context.Context, stop <-chan struct{}, c clusterJobs, t
 			return
 		case err != nil:
 			failed++
-			u.duringTerm(term, u.forgetMembers)
-			u.s.o.Log.Warn("the cluster could not be observed", "cluster", c.Name, "error", err)
-			if failed >= patience {
-				u.duringTerm(term, func() { u.s.problems.set(c.Name, observationSource, notWatched(c)) })
+			cr.duringTerm(term, cr.forgetMembers)
+			cr.service.options.Log.Warn("the cluster could not be observed", "cluster", c.Name, "error", err)
+			if failed >= failuresBeforeAlert {
+				cr.duringTerm(term, func() { cr.service.problems.set(c.Name, observationSource, notWatched(c)) })
 			}
 		default:
 			failed = 0
-			u.duringTerm(term, func() { u.accept(o) })
+			cr.duringTerm(term, func() { cr.accept(o) })
 			revisions.add(o.Seen)
 			if takesBackups := !c.Jobs[KindSnapshot].Schedule.IsZero() || c.Capture != nil; o.NeedsBackup && takesBackups {
-				_, _ = u.s.demand(c.Name, forMembers) // the watcher asks again if another backup is in the way
+				_, _ = cr.service.demand(c.Name, forMembers) // the watcher asks again if another backup is in the way
 			}
 		}
 		if awaited != nil {
@@ -62,7 +62,7 @@ func (u *unit) watch(ctx context.Context, stop <-chan struct{}, c clusterJobs, t
 		case <-stop:
 			return
 		case <-timer.C:
-		case awaited = <-u.observeNow:
+		case awaited = <-cr.observeNow:
 		}
 		timer.Reset(c.Interval)
 	}
@@ -70,22 +70,22 @@ func (u *unit) watch(ctx context.Context, stop <-chan struct{}, c clusterJobs, t
 
 // ConfirmOutage is [service.ObserveAgain] for a cluster that is reported as down.
 func (s *service) ConfirmOutage(ctx context.Context, cluster string) {
-	if u, err := s.unit(cluster); err == nil && u.isDown() {
+	if cr, err := s.unit(cluster); err == nil && cr.isDown() {
 		s.ObserveAgain(ctx, cluster)
 	}
 }
 
 // ObserveAgain observes a cluster now. It returns when the problems are up to date, or ctx ends.
 func (s *service) ObserveAgain(ctx context.Context, cluster string) {
-	u, err := s.unit(cluster)
+	cr, err := s.unit(cluster)
 	if err != nil {
 		return
 	}
 	done := make(chan struct{})
 	select {
 	case <-ctx.Done():
-	case <-u.stop:
-	case u.observeNow <- done:
+	case <-cr.stop:
+	case cr.observeNow <- done:
 		select {
 		case <-ctx.Done():
 		case <-done:
@@ -93,10 +93,10 @@ func (s *service) ObserveAgain(ctx context.Context, cluster string) {
 	}
 }
 
-func (u *unit) isDown() bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.seen.Down
+func (cr *clusterRunner) isDown() bool {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	return cr.seen.Down
 }
 
 // The sources of the problems that watch finds.
@@ -107,15 +107,16 @@ const (
 
 // openWatcher opens the watcher of a cluster, and tries again until it succeeds: a certificate, for example, may not
 // exist yet. It returns nil if ctx ends or stop is closed before.
-func (u *unit) openWatcher(ctx context.Context, stop <-chan struct{}, c clusterJobs, term int) (Watcher, func()) {
+func (cr *clusterRunner) openWatcher(ctx context.Context, stop <-chan struct{}, c clusterJobs, term int,
+) (Watcher, func()) {
 	for {
 		watcher, closeWatcher, err := c.Watch()
 		if err == nil {
 			return watcher, closeWatcher
 		}
-		u.duringTerm(term, func() {
-			u.forgetMembers()
-			u.s.problems.set(c.Name, watchSource, message.Finding{Name: "access", Severity: message.UnknownSeverity,
+		cr.duringTerm(term, func() {
+			cr.forgetMembers()
+			cr.service.problems.set(c.Name, watchSource, message.Finding{Name: "access", Severity: message.UnknownSeverity,
 				What: "cluster " + c.Name + " cannot be watched: " + err.Error()})
 		})
 		select {
@@ -124,7 +125,7 @@ func (u *unit) openWatcher(ctx context.Context, stop <-chan struct{}, c clusterJ
 		case <-stop:
 			return nil, nil
 		case <-time.After(c.Interval):
-		case done := <-u.observeNow:
+		case done := <-cr.observeNow:
 			close(done)
 		}
 	}
@@ -133,21 +134,21 @@ func (u *unit) openWatcher(ctx context.Context, stop <-chan struct{}, c clusterJ
 // notWatched is the problem that several observations in a row did not end in time.
 func notWatched(c clusterJobs) message.Finding {
 	return message.Finding{Name: NotWatched, Severity: message.UnknownSeverity,
-		What: fmt.Sprintf("%s is not watched: its members could not be observed within %s", c.Name, c.Patience),
+		What: fmt.Sprintf("%s is not watched: its members could not be observed within %s", c.Name, c.Timeout),
 	}.Offering(message.Run("check", c.Name))
 }
 
 // accept records an observation and its problems. The caller is in the term.
-func (u *unit) accept(o Observation) {
+func (cr *clusterRunner) accept(o Observation) {
 	if o.Changing { // before its problems can be sent
-		u.reportDelays(o)
+		cr.reportDelays(o)
 	}
-	u.s.problems.set(u.name, observationSource)
-	u.s.problems.update(u.name, watchSource, o.Undecided, o.Problems)
-	u.setObservation(o)
-	u.reportDelays(o)
+	cr.service.problems.set(cr.name, observationSource)
+	cr.service.problems.update(cr.name, watchSource, o.Undecided, o.Problems)
+	cr.setObservation(o)
+	cr.reportDelays(o)
 	if o.NeedsListing {
-		signal(u.listNow)
+		signal(cr.listNow)
 	}
 	if o.Accepted != nil {
 		o.Accepted()
@@ -155,26 +156,26 @@ func (u *unit) accept(o Observation) {
 }
 
 // reportDelays reports what notifications wait for.
-func (u *unit) reportDelays(o Observation) {
-	if was := u.current(); was.Changing != o.Changing || !slices.Equal(was.Pending, o.Pending) {
-		u.update(func(s *state) { s.Changing, s.Pending = o.Changing, o.Pending })
+func (cr *clusterRunner) reportDelays(o Observation) {
+	if was := cr.current(); was.Changing != o.Changing || !slices.Equal(was.Pending, o.Pending) {
+		cr.update(func(s *runnerState) { s.Changing, s.Pending = o.Changing, o.Pending })
 	}
 }
 
 // setObservation sets the newest observation; the zero one means that this replica does not watch the cluster.
-func (u *unit) setObservation(o Observation) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.seen = o
-	u.outages = trackOutages(u.outages, o.Down, u.s.o.Now())
+func (cr *clusterRunner) setObservation(o Observation) {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	cr.seen = o
+	cr.outages = trackOutages(cr.outages, o.Down, cr.service.options.Now())
 }
 
 // forgetMembers makes the pages show the cluster as unknown, instead of its last answers.
-func (u *unit) forgetMembers() {
-	u.reportDelays(Observation{})
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.seen.Quorum, u.seen.Members, u.seen.Agents = decide.QuorumUnknown, nil, nil
+func (cr *clusterRunner) forgetMembers() {
+	cr.reportDelays(Observation{})
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	cr.seen.Quorum, cr.seen.Members, cr.seen.Agents = decide.QuorumUnknown, nil, nil
 }
 
 // spread returns a delay below limit that depends only on the name.

@@ -12,9 +12,9 @@ import (
 	"github.com/requorum/requorum/storage"
 )
 
-// outages records the stores that cannot be listed. Many clusters share a store, so the service reports it once, and
-// not for each cluster and run.
-type outages struct {
+// storeOutages records the stores that cannot be listed. Many clusters share a store, so the service reports it once,
+// and not for each cluster and run.
+type storeOutages struct {
 	mu      sync.Mutex
 	listed  map[string]map[string]error // results of the last listings, by cluster and store
 	reasons map[string]string           // by unreachable store, the first error
@@ -42,7 +42,7 @@ func (s *service) reportStores(cluster string, results map[string]error) {
 	}
 }
 
-func (o *outages) record(cluster string, results map[string]error) {
+func (o *storeOutages) record(cluster string, results map[string]error) {
 	if o.listed == nil {
 		o.listed, o.reasons = map[string]map[string]error{}, map[string]string{}
 	}
@@ -54,7 +54,7 @@ func (o *outages) record(cluster string, results map[string]error) {
 
 // failing returns the stores that cannot be listed with their errors. The severity is critical if a cluster has no
 // other store.
-func (o *outages) failing() (failing map[string]error, severity message.Severity) {
+func (o *storeOutages) failing() (failing map[string]error, severity message.Severity) {
 	failing, severity = map[string]error{}, message.Warning
 	for _, results := range o.listed {
 		hasOther := false
@@ -73,7 +73,7 @@ func (o *outages) failing() (failing map[string]error, severity message.Severity
 
 // forgetOthers removes the reasons of stores that are not failing any more. It reports whether each of them was listed
 // successfully just now: otherwise, it may still be unreachable.
-func (o *outages) forgetOthers(failing, results map[string]error) (recovered bool) {
+func (o *storeOutages) forgetOthers(failing, results map[string]error) (recovered bool) {
 	recovered = true
 	maps.DeleteFunc(o.reasons, func(store, _ string) bool {
 		if failing[store] != nil {
@@ -88,7 +88,7 @@ func (o *outages) forgetOthers(failing, results map[string]error) (recovered boo
 
 // problem returns the problem of all failing stores. It keeps the first reason of each store, so that the text does not
 // change with every listing.
-func (o *outages) problem(failing map[string]error, severity message.Severity) message.Finding {
+func (o *storeOutages) problem(failing map[string]error, severity message.Severity) message.Finding {
 	var texts []string
 	for _, store := range slices.Sorted(maps.Keys(failing)) {
 		if o.reasons[store] == "" {

@@ -36,7 +36,7 @@ const (
 // afterWatch delays backups until tried is closed. Changes continue only a backup that is taken after their watch has
 // begun, so capture would need a second one.
 func afterWatch(tried <-chan struct{}, backup Work) Work {
-	return func(ctx context.Context, log *slog.Logger, run string) (CaptureReport, error) {
+	return func(ctx context.Context, log *slog.Logger, run string) (JobReport, error) {
 		select {
 		case <-tried:
 		case <-ctx.Done():
@@ -50,15 +50,16 @@ func afterWatch(tried <-chan struct{}, backup Work) Work {
 const captureSource = "capture"
 
 // capture captures the changes until stop is closed or ctx ends. It closes tried; see [captureHooks].
-func (u *unit) capture(ctx context.Context, stop <-chan struct{}, c clusterJobs, term int, tried chan<- struct{}) {
-	began := u.s.o.Now()
-	u.capturing.Lock()
-	defer u.capturing.Unlock()
+func (cr *clusterRunner) capture(ctx context.Context, stop <-chan struct{}, c clusterJobs, term int,
+	tried chan<- struct{}) {
+	began := cr.service.options.Now()
+	cr.capturing.Lock()
+	defer cr.capturing.Unlock()
 	report := func(stored time.Time, found ...message.Finding) {
-		u.duringTerm(term, func() {
-			u.s.problems.set(c.Name, captureSource, found...)
-			if stored.After(u.current().Captured) {
-				u.update(func(s *state) { s.Captured = stored })
+		cr.duringTerm(term, func() {
+			cr.service.problems.set(c.Name, captureSource, found...)
+			if stored.After(cr.current().Captured) {
+				cr.update(func(s *runnerState) { s.Captured = stored })
 			}
 		})
 	}
@@ -71,10 +72,10 @@ func (u *unit) capture(ctx context.Context, stop <-chan struct{}, c clusterJobs,
 	go func() {
 		defer close(ended)
 		c.Capture(ctx, captureHooks{
-			Backup:      func(ctx context.Context) bool { return !u.hasOtherBackup(c, began) && u.backupNow(ctx) },
+			Backup:      func(ctx context.Context) bool { return !cr.hasOtherBackup(c, began) && cr.backupNow(ctx) },
 			Report:      report,
 			Tried:       sync.OnceFunc(func() { close(tried) }),
-			StoreIsBack: func() { signal(u.listNow) },
+			StoreIsBack: func() { signal(cr.listNow) },
 		})
 	}()
 	select {
@@ -86,21 +87,21 @@ func (u *unit) capture(ctx context.Context, stop <-chan struct{}, c clusterJobs,
 }
 
 // hasOtherBackup reports whether a backup has just ended, is due, or may be due by a schedule that has just begun.
-func (u *unit) hasOtherBackup(c clusterJobs, began time.Time) bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	now := u.s.o.Now()
-	if now.Sub(u.tried).Abs() < justEnded {
+func (cr *clusterRunner) hasOtherBackup(c clusterJobs, began time.Time) bool {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	now := cr.service.options.Now()
+	if now.Sub(cr.tried).Abs() < justEnded {
 		return true
 	}
-	if next := u.state.Next[KindSnapshot]; !next.IsZero() {
+	if next := cr.state.Next[KindSnapshot]; !next.IsZero() {
 		return !next.After(now)
 	}
 	return !c.Jobs[KindSnapshot].Schedule.IsZero() && now.Sub(began).Abs() < startTime
 }
 
-func (u *unit) backupNow(ctx context.Context) bool {
-	ended, err := u.s.demand(u.name, forCapture)
+func (cr *clusterRunner) backupNow(ctx context.Context) bool {
+	ended, err := cr.service.demand(cr.name, forCapture)
 	if err == nil {
 		select {
 		case <-ctx.Done():
@@ -124,7 +125,7 @@ func (s *Stored) readChanges(ctx context.Context) {
 
 // StoredUntil returns the last moment at which everything was known to be stored, by the listing or by the capture of
 // this replica. It is zero without capture, and without a backup.
-func (s state) StoredUntil() time.Time {
+func (s runnerState) StoredUntil() time.Time {
 	switch {
 	case s.Stored == nil || s.Stored.Changes.Stored.IsZero():
 		return time.Time{}
@@ -147,10 +148,10 @@ func (s *Stored) allowForCapture(now time.Time, limit time.Duration) {
 }
 
 // judgeWithCapture returns a [clusterJobs.Judge] that also knows what capture has stored since the listing.
-func (u *unit) judgeWithCapture(c clusterJobs) func(time.Time, Stored) []message.Finding {
-	began := u.s.o.Now()
+func (cr *clusterRunner) judgeWithCapture(c clusterJobs) func(time.Time, Stored) []message.Finding {
+	began := cr.service.options.Now()
 	return func(now time.Time, s Stored) []message.Finding {
-		state := u.current()
+		state := cr.current()
 		if s.Changes.Stored = state.StoredUntil(); state.Captured.IsZero() {
 			s.Starting = began
 		}

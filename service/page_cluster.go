@@ -25,7 +25,7 @@ type clusterView struct {
 
 	// The newest come first.
 	Backups                    []catalog.Snapshot
-	Failures, Restores, Drills []event
+	Failures, Restores, Drills []pageEvent
 
 	OlderFailures int // how many are not shown
 	DrillsError   error
@@ -33,32 +33,32 @@ type clusterView struct {
 
 // clusterPage shows the state and the problems of a cluster, and then its past.
 func (a api) clusterPage(w http.ResponseWriter, r *http.Request) {
-	u, err := a.Service.unit(r.PathValue("cluster"))
+	cr, err := a.Service.unit(r.PathValue("cluster"))
 	if err != nil {
 		writeError(w, statusOf(err), err.Error(), "")
 		return
 	}
-	c, _ := u.configuration()
+	c, _ := cr.configuration()
 	var v clusterView
-	v.Drills, v.DrillsError = u.drillEvents(r.Context(), c.Repository)
+	v.Drills, v.DrillsError = cr.drillEvents(r.Context(), c.Repository)
 	s := a.status()
 	v.Now, v.Down = s.Now, s.Down
 	v.Card = s.detailedCard(c.Name)
-	if stored := u.current().Stored; stored != nil {
+	if stored := cr.current().Stored; stored != nil {
 		v.Stored = *stored
 		if s.Now.Sub(stored.At) > retryInterval { // the next refresh shows what people have done by hand
-			signal(u.listNow)
+			signal(cr.listNow)
 		}
 	}
 	v.Backups = slices.Clone(v.Stored.Snaps)
 	slices.SortFunc(v.Backups, func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
-	v.Restores, v.Failures = restoreEvents(c, v.Stored.Restores), u.failureEvents(v.Stored.failures, s.Now)
+	v.Restores, v.Failures = restoreEvents(c, v.Stored.Restores), cr.failureEvents(v.Stored.failures, s.Now)
 	if n := len(v.Failures); n > shownFailures {
 		v.Failures, v.OlderFailures = v.Failures[:shownFailures], n-shownFailures
 	}
 	page, err := s.render(clusterText, v)
 	if err != nil {
-		a.Service.o.Log.Error("cannot create the page of a cluster", "cluster", c.Name, "error", err)
+		a.Service.options.Log.Error("cannot create the page of a cluster", "cluster", c.Name, "error", err)
 		writeError(w, http.StatusInternalServerError, "cannot create the page", "see the log of the service")
 		return
 	}
@@ -84,12 +84,12 @@ func (s Status) detailedCard(cluster string) card {
 
 // drillPage shows the stored report of a drill.
 func (a api) drillPage(w http.ResponseWriter, r *http.Request) {
-	u, err := a.Service.unit(r.PathValue("cluster"))
+	cr, err := a.Service.unit(r.PathValue("cluster"))
 	if err != nil {
 		writeError(w, statusOf(err), err.Error(), "")
 		return
 	}
-	c, _ := u.configuration()
+	c, _ := cr.configuration()
 	ctx, cancel := context.WithTimeout(r.Context(), smallTimeout)
 	defer cancel()
 	all, err := c.Repository.Drills(ctx)

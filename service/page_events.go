@@ -14,14 +14,14 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// word is a text with its colour.
-type word struct{ Text, Class string }
+// styledText is a text with its colour.
+type styledText struct{ Text, Class string }
 
-// event is a run, a restore or a drill on the page of a cluster.
-type event struct {
+// pageEvent is a run, a restore or a drill on the page of a cluster.
+type pageEvent struct {
 	Time     time.Time
 	What     string
-	Result   word
+	Result   styledText
 	ID, Link string
 	Detail   string
 }
@@ -36,21 +36,21 @@ func isFailure(r catalog.Run) bool {
 
 // rememberFailure keeps a failed run for the page, because listings have no errors, and a store that is down gets no
 // record.
-func (u *unit) rememberFailure(run jobRun, r result) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	record := catalog.Run{Kind: cmp.Or(u.cluster.Jobs[run.Kind].Record, string(run.Kind)), Outcome: string(r.Outcome),
+func (cr *clusterRunner) rememberFailure(run jobRun, r jobResult) {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	record := catalog.Run{Kind: cmp.Or(cr.cluster.Jobs[run.Kind].Record, string(run.Kind)), Outcome: string(r.Outcome),
 		Started: run.Started.Truncate(time.Second), Ended: r.Ended, Error: fmt.Sprint(r.Err)}
 	if isFailure(record) {
-		u.failures = append(u.failures[max(0, len(u.failures)+1-shownFailures):], record)
+		cr.failures = append(cr.failures[max(0, len(cr.failures)+1-shownFailures):], record)
 	}
 }
 
 // failureEvents returns the failed runs of the last days, the newest first. recorded are those in the stores.
-func (u *unit) failureEvents(recorded []catalog.Run, now time.Time) (events []event) {
-	u.mu.Lock()
-	runs := slices.Clone(u.failures)
-	u.mu.Unlock()
+func (cr *clusterRunner) failureEvents(recorded []catalog.Run, now time.Time) (events []pageEvent) {
+	cr.mu.Lock()
+	runs := slices.Clone(cr.failures)
+	cr.mu.Unlock()
 	own := len(runs)
 	for _, r := range recorded {
 		// Not by the ID, because a verification leaves a record of its own for each backup.
@@ -61,20 +61,20 @@ func (u *unit) failureEvents(recorded []catalog.Run, now time.Time) (events []ev
 		}
 	}
 	for _, r := range runs {
-		e := event{Time: r.Started, What: r.Kind, Result: word{"failed", "bad"}, ID: r.ID, Detail: r.Error}
+		e := pageEvent{Time: r.Started, What: r.Kind, Result: styledText{"failed", "bad"}, ID: r.ID, Detail: r.Error}
 		if r.Outcome == string(partly) {
-			e.Result = word{"failed in some stores", "fair"}
+			e.Result = styledText{"failed in some stores", "fair"}
 		}
 		if now.Sub(r.Started) <= historyHours*time.Hour {
 			events = append(events, e)
 		}
 	}
-	slices.SortStableFunc(events, func(a, b event) int { return b.Time.Compare(a.Time) })
+	slices.SortStableFunc(events, func(a, b pageEvent) int { return b.Time.Compare(a.Time) })
 	return events
 }
 
 // restoreResults describes the outcomes in the records of restores.
-var restoreResults = map[string]word{
+var restoreResults = map[string]styledText{
 	"ok":       {"succeeded", "good"},
 	"stopped":  {"did not finish", "bad"},
 	"agents":   {"finished, but not all clients were back", "fair"},
@@ -82,10 +82,10 @@ var restoreResults = map[string]word{
 }
 
 // restoreEvents returns restores, rollbacks and replacements of members, the newest first.
-func restoreEvents(c clusterJobs, runs []catalog.Run) (events []event) {
+func restoreEvents(c clusterJobs, runs []catalog.Run) (events []pageEvent) {
 	for _, r := range slices.Backward(runs) {
-		e := event{Time: r.Started, What: r.Kind, ID: r.ID, Detail: r.Error,
-			Result: cmp.Or(restoreResults[r.Outcome], word{r.Outcome, "fair"})}
+		e := pageEvent{Time: r.Started, What: r.Kind, ID: r.ID, Detail: r.Error,
+			Result: cmp.Or(restoreResults[r.Outcome], styledText{r.Outcome, "fair"})}
 		if r.Kind == catalog.ReplaceRecords {
 			e.What = "replace-member"
 		}
@@ -96,7 +96,7 @@ func restoreEvents(c clusterJobs, runs []catalog.Run) (events []event) {
 			e.What += " by " + by
 		}
 		if r.Outcome == string(ok) && c.Unproven != nil && c.Unproven(r) {
-			e.Result, e.Detail = word{"finished with warnings", "fair"}, "see requorum runs "+c.Name
+			e.Result, e.Detail = styledText{"finished with warnings", "fair"}, "see requorum runs "+c.Name
 		}
 		events = append(events, e)
 	}
@@ -107,25 +107,26 @@ func restoreEvents(c clusterJobs, runs []catalog.Run) (events []event) {
 const pageTimeout = 3 * time.Second
 
 // drillEvents returns the drills with stored reports, the newest first. The error is about stores that were not listed.
-func (u *unit) drillEvents(ctx context.Context, repo *repository.Repository) (events []event, err error) {
+func (cr *clusterRunner) drillEvents(ctx context.Context, repo *repository.Repository) (events []pageEvent, err error) {
 	list, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
 	drills, err := repo.Drills(list)
 	read, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
 	for _, d := range slices.Backward(drills) {
-		events = append(events, u.drillEvent(read, repo, d))
+		events = append(events, cr.drillEvent(read, repo, d))
 	}
 	return events, err
 }
 
 // drillEvent returns a drill with the result in its report. It reads each report once, because reports never change.
-func (u *unit) drillEvent(ctx context.Context, repo *repository.Repository, d repository.StoredDrill) event {
-	if known, ok := u.drills.Load(d.ID); ok {
-		return known.(event)
+func (cr *clusterRunner) drillEvent(ctx context.Context, repo *repository.Repository, d repository.StoredDrill,
+) pageEvent {
+	if known, ok := cr.drills.Load(d.ID); ok {
+		return known.(pageEvent)
 	}
-	e := event{Time: d.Time, Result: word{"result unknown", "fair"}, ID: d.ID,
-		Link: "/clusters/" + u.name + "/drills/" + d.ID}
+	e := pageEvent{Time: d.Time, Result: styledText{"result unknown", "fair"}, ID: d.ID,
+		Link: "/clusters/" + cr.name + "/drills/" + d.ID}
 	var report struct { // of drills.Report
 		Outcome Outcome `json:"outcome"`
 		RPO     float64 `json:"rpo_seconds"`
@@ -147,14 +148,14 @@ func (u *unit) drillEvent(ctx context.Context, repo *repository.Repository, d re
 		e.Detail = "cannot read the report: " + err.Error()
 		return e
 	case report.Outcome == ok:
-		e.Result, e.Detail = word{"passed", "good"}, measured
+		e.Result, e.Detail = styledText{"passed", "good"}, measured
 	case report.Outcome == partly && report.Failure.Step == "finish":
-		e.Result, e.Detail = word{"restored, but only partly done", "fair"}, report.Failure.Found
+		e.Result, e.Detail = styledText{"restored, but only partly done", "fair"}, report.Failure.Found
 	case report.Outcome == partly:
-		e.Result, e.Detail = word{"restored, but missed an objective", "fair"}, measured
+		e.Result, e.Detail = styledText{"restored, but missed an objective", "fair"}, measured
 	case report.Outcome == failed:
-		e.Result, e.Detail = word{"FAILED", "bad"}, report.Failure.Found
+		e.Result, e.Detail = styledText{"FAILED", "bad"}, report.Failure.Found
 	}
-	u.drills.Store(d.ID, e)
+	cr.drills.Store(d.ID, e)
 	return e
 }

@@ -29,9 +29,9 @@ func TestOneBackupAtTheFirstStart(t *testing.T) {
 					return nil
 				}})
 				var isWatched, hasBase atomic.Bool
-				backup := func(context.Context, *slog.Logger, string) (CaptureReport, error) {
+				backup := func(context.Context, *slog.Logger, string) (JobReport, error) {
 					hasBase.Store(isWatched.Load())
-					return CaptureReport{}, nil
+					return JobReport{}, nil
 				}
 				_, j, stop := serve(t, serviceOptions{}, clusterJobs{
 					Name: "dcs", Repository: repositoryOf(t, "dcs", repository.Named{Name: "main", Store: slow}),

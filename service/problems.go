@@ -29,8 +29,8 @@ type problemSource struct{ cluster, name string }
 type sourceProblems struct {
 	alerts map[message.Code]Alert // as reported last, by the name of the problem
 
-	run    *runProblem      // of the last run, for a kind of runs; reportRuns decides whether it becomes an alert
-	doubts map[string]doubt // about backups, by their text; one alert contains all of them
+	run        *runProblem          // of the last run, for a kind of runs; reportRuns decides whether it becomes an alert
+	suspicions map[string]suspicion // about backups, by their text; one alert contains all of them
 }
 
 func newOpenProblems(now func() time.Time, report func(Alert)) *openProblems {
@@ -38,79 +38,79 @@ func newOpenProblems(now func() time.Time, report func(Alert)) *openProblems {
 }
 
 // set replaces the problems of a source.
-func (a *openProblems) set(cluster, source string, problems ...message.Finding) {
-	a.update(cluster, source, nil, problems)
+func (p *openProblems) set(cluster, source string, problems ...message.Finding) {
+	p.update(cluster, source, nil, problems)
 }
 
 // update replaces the problems of a source. Its other problems have ended, except those that may still exist according
 // to undecided, which can be nil.
-func (a *openProblems) update(cluster, source string, undecided func(name message.Code) bool,
+func (p *openProblems) update(cluster, source string, undecided func(name message.Code) bool,
 	problems []message.Finding) {
-	a.withSource(cluster, source, func(s *sourceProblems) { a.replace(cluster, s, undecided, problems...) })
+	p.withSource(cluster, source, func(s *sourceProblems) { p.replace(cluster, s, undecided, problems...) })
 }
 
 // withSource calls use with the problems of a source, which use can read and change. It must not call openProblems,
 // except replace.
-func (a *openProblems) withSource(cluster, source string, use func(s *sourceProblems)) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (p *openProblems) withSource(cluster, source string, use func(s *sourceProblems)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	key := problemSource{cluster, source}
-	s := a.sources[key]
+	s := p.sources[key]
 	if s == nil {
-		s = &sourceProblems{alerts: map[message.Code]Alert{}, doubts: map[string]doubt{}}
-		a.sources[key] = s
+		s = &sourceProblems{alerts: map[message.Code]Alert{}, suspicions: map[string]suspicion{}}
+		p.sources[key] = s
 	}
 	use(s)
-	if len(s.alerts) == 0 && s.run == nil && len(s.doubts) == 0 {
-		delete(a.sources, key)
+	if len(s.alerts) == 0 && s.run == nil && len(s.suspicions) == 0 {
+		delete(p.sources, key)
 	}
 }
 
 // replace is update for functions that withSource calls.
-func (a *openProblems) replace(
+func (op *openProblems) replace(
 	cluster string, s *sourceProblems, undecided func(name message.Code) bool, problems ...message.Finding,
 ) {
 	for name, old := range s.alerts {
 		exists := slices.ContainsFunc(problems, func(p message.Finding) bool { return p.Name == name })
 		if !exists && (undecided == nil || !undecided(name)) {
 			delete(s.alerts, name)
-			a.reportEnd(old)
+			op.reportEnd(old)
 		}
 	}
 	for _, p := range problems {
-		if a.complete != nil && p.Offer != nil {
-			p.Advise(p.Offer.Map(a.complete).Choices...)
+		if op.complete != nil && p.Offer != nil {
+			p.Advise(p.Offer.Map(op.complete).Choices...)
 		}
 
 		old, known := s.alerts[p.Name]
 		if known && old.Equal(p) {
 			continue
 		}
-		alert := Alert{Finding: p, Cluster: cluster, Since: a.now()}
+		alert := Alert{Finding: p, Cluster: cluster, Since: op.now()}
 		if known {
 			alert.Since = old.Since
 		}
 		s.alerts[p.Name] = alert
-		a.report(alert)
+		op.report(alert)
 	}
 }
 
 // reportEnd reports that an alert has ended. Metrics and notifications know only its name, so they get the alert of
 // another source instead, if that has the same name.
-func (a *openProblems) reportEnd(ended Alert) {
-	for key, s := range a.sources {
+func (p *openProblems) reportEnd(ended Alert) {
+	for key, s := range p.sources {
 		if other, isOpen := s.alerts[ended.Name]; isOpen && key.cluster == ended.Cluster {
-			a.report(other)
+			p.report(other)
 			return
 		}
 	}
 	ended.Over = true
-	a.report(ended)
+	p.report(ended)
 }
 
 // critical reports whether a source reports a critical problem.
-func (a *openProblems) critical(cluster, source string) (critical bool) {
-	a.withSource(cluster, source, func(s *sourceProblems) {
+func (p *openProblems) critical(cluster, source string) (critical bool) {
+	p.withSource(cluster, source, func(s *sourceProblems) {
 		for _, alert := range s.alerts {
 			critical = critical || alert.Severity == message.Critical
 		}
@@ -119,29 +119,29 @@ func (a *openProblems) critical(cluster, source string) (critical bool) {
 }
 
 // drop removes the problems of a source. They may still exist, so no recovery is reported.
-func (a *openProblems) drop(cluster, source string) {
-	a.withSource(cluster, source, func(s *sourceProblems) {
+func (p *openProblems) drop(cluster, source string) {
+	p.withSource(cluster, source, func(s *sourceProblems) {
 		for _, old := range s.alerts {
 			old.Over, old.Unseen = true, true
-			a.report(old)
+			p.report(old)
 		}
 		*s = sourceProblems{}
 	})
 }
 
 // forget removes the problems of a cluster without a report, because another replica reports them now.
-func (a *openProblems) forget(cluster string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	maps.DeleteFunc(a.sources, func(key problemSource, _ *sourceProblems) bool { return key.cluster == cluster })
+func (p *openProblems) forget(cluster string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.sources, func(key problemSource, _ *sourceProblems) bool { return key.cluster == cluster })
 }
 
 // list returns the problems of a cluster, or with "" those of all clusters and of the service itself.
-func (a *openProblems) list(cluster string) []Alert {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (p *openProblems) list(cluster string) []Alert {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	all := []Alert{}
-	for key, s := range a.sources {
+	for key, s := range p.sources {
 		if cluster == "" || key.cluster == cluster {
 			all = slices.AppendSeq(all, maps.Values(s.alerts))
 		}

@@ -18,8 +18,8 @@ const (
 )
 
 const (
-	// patience is how many attempts must fail before the failure is reported, if further ones follow.
-	patience = 3
+	// failuresBeforeAlert is how many attempts must fail before the failure is reported, if further ones follow.
+	failuresBeforeAlert = 3
 	// firstBaseTime is how long a verification or drill waits for the backup with which capture begins.
 	firstBaseTime = 5 * time.Minute
 	// orphanDelay is the longest time that orphans wait for each other.
@@ -37,25 +37,25 @@ func class(k Kind) string {
 func runKey(cluster string, kind Kind) string { return cluster + "/" + string(kind) }
 
 // job returns a job of the cluster for the scheduler.
-func (u *unit) job(
+func (cr *clusterRunner) job(
 	c clusterJobs, kind Kind, job job, orphan bool, term int, triggers map[Kind]chan struct{},
 ) schedules.Job {
-	now := u.s.o.Now()
+	now := cr.service.options.Now()
 	var run jobRun
-	var result result
+	var result jobResult
 	sj := schedules.Job{
 		Key: runKey(c.Name, kind), Class: class(kind), Schedule: job.Schedule, Trigger: triggers[kind], Shared: orphan,
 		Deadline: c.Deadline, Offset: job.Schedule.Offset(runKey(c.Name, kind), c.Jitter, now),
 		Run: func(ctx context.Context, a schedules.Attempt) error {
-			if !u.s.beginRun() {
+			if !cr.service.beginRun() {
 				return errStopping
 			}
-			defer u.s.endRun()
+			defer cr.service.endRun()
 			run = jobRun{Cluster: c.Name, Kind: kind, Due: a.Due, Attempt: a.Number, Started: a.Started}
-			u.mu.Lock()
-			u.started[kind] = a.Started
-			u.mu.Unlock()
-			result = u.s.execute(ctx, c, run, job.Work)
+			cr.mu.Lock()
+			cr.started[kind] = a.Started
+			cr.mu.Unlock()
+			result = cr.service.execute(ctx, c, run, job.Work)
 			return result.Err
 		},
 		Retry: func(error) bool { return shouldRetry(kind, result) },
@@ -64,7 +64,7 @@ func (u *unit) job(
 				return // the attempt was not started
 			}
 			result.Again = again
-			u.ended(run, result, term)
+			cr.ended(run, result, term)
 			// Retention that did nothing because its result would be unusual is followed by copies, too.
 			if !again && (result.Outcome == ok || result.Outcome == partly || result.Reason == unusual) {
 				for next, j := range c.Jobs {
@@ -74,46 +74,47 @@ func (u *unit) job(
 				}
 			}
 		},
-		Planned: func(at time.Time) { u.duringTerm(term, func() { u.notePlanned(kind, at) }) },
+		Planned: func(at time.Time) { cr.duringTerm(term, func() { cr.notePlanned(kind, at) }) },
 	}
 	if kind == KindVerify || kind == KindDrill {
-		sj.Early = func(since time.Time) bool { return u.waitsForBackup(c, since) }
+		sj.Early = func(since time.Time) bool { return cr.waitsForBackup(c, since) }
 	}
 	if job.Record != "" {
 		sj.Last = func(ctx context.Context, since time.Time) (time.Time, error) {
-			return u.s.lastRecord(ctx, c, job.Record, since)
+			return cr.service.lastRecord(ctx, c, job.Record, since)
 		}
 	}
-	if orphan && u.s.o.Elector != nil && !job.Schedule.IsZero() {
+	if orphan && cr.service.options.Elector != nil && !job.Schedule.IsZero() {
 		next := job.Schedule.Next(now)
-		sj.Stagger = u.s.o.Elector.Stagger(sj.Key, min(orphanDelay, job.Schedule.Next(next).Sub(next)/3))
+		sj.Stagger = cr.service.options.Elector.Stagger(sj.Key, min(orphanDelay, job.Schedule.Next(next).Sub(next)/3))
 	}
 	return sj
 }
 
 // notePlanned records when a kind of run is due, and logs that for a backup that is a minute or more ahead.
-func (u *unit) notePlanned(kind Kind, at time.Time) {
-	u.update(func(s *state) { s.Next[kind] = at })
+func (cr *clusterRunner) notePlanned(kind Kind, at time.Time) {
+	cr.update(func(s *runnerState) { s.Next[kind] = at })
 
-	if wait := at.Sub(u.s.o.Now()); kind == KindSnapshot && wait >= time.Minute {
-		u.s.o.Log.Info("the next scheduled backup is in "+catalog.Age(wait), "cluster", u.name,
+	if wait := at.Sub(cr.service.options.Now()); kind == KindSnapshot && wait >= time.Minute {
+		cr.service.options.Log.Info("the next scheduled backup is in "+catalog.Age(wait), "cluster", cr.name,
 			"in", wait.Round(time.Second))
 	}
 }
 
 // waitsForBackup reports whether a verification or drill that has been due since the given time must wait: there is no
 // backup yet, capture has none, or one is due and has not been tried since.
-func (u *unit) waitsForBackup(c clusterJobs, since time.Time) bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if stored := u.state.Stored; stored == nil || stored.SnapsErr == nil && len(stored.Snaps) == 0 {
+func (cr *clusterRunner) waitsForBackup(c clusterJobs, since time.Time) bool {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	if stored := cr.state.Stored; stored == nil || stored.SnapsErr == nil && len(stored.Snaps) == 0 {
 		return true
 	}
-	if c.Capture != nil && u.state.Captured.IsZero() && u.s.o.Now().Sub(since) < firstBaseTime {
+	if c.Capture != nil && cr.state.Captured.IsZero() && cr.service.options.Now().Sub(since) < firstBaseTime {
 		return true
 	}
-	next, planned := u.state.Next[KindSnapshot]
-	return !c.Jobs[KindSnapshot].Schedule.IsZero() && u.tried.Before(since) && (!planned || !next.After(u.s.o.Now()))
+	next, planned := cr.state.Next[KindSnapshot]
+	return !c.Jobs[KindSnapshot].Schedule.IsZero() && cr.tried.Before(since) &&
+		(!planned || !next.After(cr.service.options.Now()))
 }
 
 func signal(c chan<- struct{}) {
@@ -133,7 +134,7 @@ func (s *service) lastRecord(ctx context.Context, c clusterJobs, kind string, si
 	ctx, cancel := context.WithTimeout(ctx, smallTimeout) // after an error, the run counts as missing
 	defer cancel()
 	runs, err := c.Repository.Recorded(ctx, since)
-	last, ok := lastRun(runs, kind, s.o.Now())
+	last, ok := lastRun(runs, kind, s.options.Now())
 	if ok && !last.Started.Before(since) {
 		return last.Started, nil // a store that did not answer can only have an earlier one
 	}
@@ -154,16 +155,16 @@ func lastRun(runs []catalog.Run, kind string, now time.Time) (last catalog.Run, 
 }
 
 // execute runs one attempt.
-func (s *service) execute(ctx context.Context, c clusterJobs, run jobRun, work Work) result {
+func (s *service) execute(ctx context.Context, c clusterJobs, run jobRun, work Work) jobResult {
 	id := catalog.NewID(catalog.KindRun)
 	if run.Kind == KindDrill {
 		id = catalog.NewID(catalog.KindDrill)
 	}
-	log := s.o.Log.With("cluster", run.Cluster, "kind", string(run.Kind), "run", id)
+	log := s.options.Log.With("cluster", run.Cluster, "kind", string(run.Kind), "run", id)
 	logStart(ctx, log, run)
 	s.events().RunStarted(run)
 	report, err := work(ctx, log, id)
-	r := result{Ended: s.o.Now(), Outcome: ok, Err: err, RunID: id, Backup: report.Backup, Time: report.Time,
+	r := jobResult{Ended: s.options.Now(), Outcome: ok, Err: err, RunID: id, Backup: report.Backup, Time: report.Time,
 		Bytes: report.Bytes, StoredBytes: report.StoredBytes,
 		Keys: report.Keys, Seconds: report.Seconds, Alerts: report.Alerts, PortableAlerts: report.PortableAlerts,
 		News: report.News}
@@ -173,21 +174,21 @@ func (s *service) execute(ctx context.Context, c clusterJobs, run jobRun, work W
 	switch cause := context.Cause(ctx); {
 	case err == nil:
 	case ctx.Err() == nil || report.Backup != "": // the backup exists, although the context has ended
-		r.Outcome, r.Reason = s.o.Classify(err)
+		r.Outcome, r.Reason = s.options.Classify(err)
 	case errors.Is(cause, context.DeadlineExceeded):
 		r.Outcome, r.Reason, r.Err = failed, deadline, fmt.Errorf("%w: %w", cause, err)
 	default:
 		r.Outcome, r.Reason, r.Err = stopped, interrupted, fmt.Errorf("%w: %w", cause, err)
 	}
 	if len(r.Alerts) > 0 && r.Backup != "" {
-		r.doubts = s.recordDoubts(ctx, log, c, r)
+		r.suspicions = s.recordSuspicions(ctx, log, c, r)
 	}
 	logEnd(ctx, log, run, r)
 	return r
 }
 
 // shouldRetry reports whether another attempt can succeed.
-func shouldRetry(kind Kind, r result) bool {
+func shouldRetry(kind Kind, r jobResult) bool {
 	if r.Outcome != failed || kind == KindDefrag { // each attempt would stall the members again
 		return false
 	}
@@ -204,19 +205,19 @@ func shouldRetry(kind Kind, r result) bool {
 }
 
 // ended reports an attempt, and records its problems unless the term has ended in which it began.
-func (u *unit) ended(run jobRun, r result, term int) {
-	u.s.events().RunEnded(run, r)
+func (cr *clusterRunner) ended(run jobRun, r jobResult, term int) {
+	cr.service.events().RunEnded(run, r)
 	if run.Kind == KindSnapshot {
-		u.mu.Lock()
-		u.tried = r.Ended
+		cr.mu.Lock()
+		cr.tried = r.Ended
 		if r.Backup != "" {
-			u.state.lastBackup = r.Backup
+			cr.state.lastBackup = r.Backup
 		}
-		u.mu.Unlock()
+		cr.mu.Unlock()
 	}
-	u.rememberFailure(run, r)
-	u.duringTerm(term, func() { u.judge(run, r) })
-	signal(u.listNow)
+	cr.rememberFailure(run, r)
+	cr.duringTerm(term, func() { cr.judge(run, r) })
+	signal(cr.listNow)
 }
 
 // Errors of Demand.
@@ -234,11 +235,11 @@ func (s *service) Demand(cluster string) error {
 
 // demand is Demand, and returns a channel that is closed when the backup has ended.
 func (s *service) demand(cluster string, why extraReason) (<-chan struct{}, error) {
-	u, err := s.unit(cluster)
+	cr, err := s.unit(cluster)
 	if err != nil {
 		return nil, err
 	}
-	c, _ := u.configuration()
+	c, _ := cr.configuration()
 	job := c.Jobs[KindSnapshot]
 	if job.Work == nil {
 		return nil, fmt.Errorf("cluster %s: no backups are configured", cluster)
@@ -264,14 +265,14 @@ func (s *service) demand(cluster string, why extraReason) (<-chan struct{}, erro
 			ctx, cancel = context.WithTimeout(ctx, c.Deadline)
 			defer cancel()
 		}
-		due := s.o.Now()
+		due := s.options.Now()
 		leave, err := s.gate.Enter(ctx, classBackup)
 		if err != nil {
 			return
 		}
 		defer leave()
-		run := jobRun{Cluster: cluster, Kind: KindSnapshot, Due: due, Attempt: 1, Started: s.o.Now(), extra: why}
-		u.ended(run, s.execute(ctx, c, run, job.Work), 0)
+		run := jobRun{Cluster: cluster, Kind: KindSnapshot, Due: due, Attempt: 1, Started: s.options.Now(), extra: why}
+		cr.ended(run, s.execute(ctx, c, run, job.Work), 0)
 	})
 	return ended, nil
 }

@@ -50,7 +50,7 @@ func TestPagesBeginWithState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w presetWatcher
 		s, _, stop := serve(t, serviceOptions{}, clusterJobs{Name: "dcs", Repository: memoryRepository(t, "dcs"),
-			Interval: time.Second, Patience: time.Second,
+			Interval: time.Second, Timeout: time.Second,
 			Watch: func() (Watcher, func(), error) { return &w, func() {}, nil }})
 		defer stop()
 		observe := func(o *Observation, words ...string) {
@@ -87,7 +87,7 @@ func TestClusterPageShowsPast(t *testing.T) {
 			return nil
 		}})
 		repo := repositoryOf(t, "dcs", repository.Named{Name: "main", Store: store})
-		fail := recorded(repo, "backup", func(context.Context) (CaptureReport, error) { return CaptureReport{}, errOdd })
+		fail := recorded(repo, "backup", func(context.Context) (JobReport, error) { return JobReport{}, errOdd })
 		s, _, stop := serve(t, serviceOptions{}, clusterJobs{Name: "dcs", Repository: repo, Deadline: time.Second,
 			Jobs:     map[Kind]job{KindSnapshot: {Record: "backup", Work: fail}},
 			Unproven: func(r catalog.Run) bool { return r.User == "bob" }})

@@ -36,7 +36,7 @@ type clusterWork struct {
 	leaderless *atomic.Pointer[[]message.Finding] // the agents that the watcher reports as without a leader
 
 	listed    chan *history.History // for capture; see [clusterJobs.Listed]
-	histories *histories
+	histories *historyCache
 	caches    map[string]*archive.CachedStore // by store
 	progress  *runProgress
 	lineEnds  *atomic.Pointer[lineEnds]
@@ -62,7 +62,7 @@ func (s *server) clusters(ctx context.Context, cfg *config.Config) ([]clusterJob
 		var c clusterJobs
 		if err == nil {
 			c, err = clusterWork{servedCluster: opened, program: s.program, events: s.events, wentBack: new(atomic.Bool),
-				listed: make(chan *history.History, 1), histories: &histories{backups: opened.Repository},
+				listed: make(chan *history.History, 1), histories: &historyCache{backups: opened.Repository},
 				caches: caches, leaderless: new(atomic.Pointer[[]message.Finding])}.serviceCluster(cfg)
 		}
 		if err != nil {
@@ -75,22 +75,22 @@ func (s *server) clusters(ctx context.Context, cfg *config.Config) ([]clusterJob
 }
 
 // serviceCluster returns the cluster for the service, with the functions that do its work.
-func (c clusterWork) serviceCluster(cfg *config.Config) (clusterJobs, error) {
-	cl, repo := c.Config, c.Repository
+func (cw clusterWork) serviceCluster(cfg *config.Config) (clusterJobs, error) {
+	cl, repo := cw.Config, cw.Repository
 	if cl.IsOutOfReach() {
 		return clusterJobs{}, errors.New("serve needs endpoints: add them, or run backup --from-file, expire and check " +
 			"from cron, with a configuration of their own")
 	}
-	c.progress, c.interval = newRunProgress(), time.Duration(cfg.Serve.Watch)
-	c.lineEnds = new(atomic.Pointer[lineEnds])
-	c.Check.Objectives = check.ServiceObjectivesOf(cl)
+	cw.progress, cw.interval = newRunProgress(), time.Duration(cfg.Serve.Watch)
+	cw.lineEnds = new(atomic.Pointer[lineEnds])
+	cw.Check.Objectives = check.ServiceObjectivesOf(cl)
 	var revision atomic.Int64 // of the last observation
-	observed := c.Observed
-	c.Observed = func(o diagnosis.Survey) {
+	observed := cw.Observed
+	cw.Observed = func(o diagnosis.Survey) {
 		revision.Store(o.Revision)
 		observed(o)
 	}
-	jobs, err := c.jobs()
+	jobs, err := cw.jobs()
 	if err != nil {
 		return clusterJobs{}, err
 	}
@@ -100,38 +100,38 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (clusterJobs, error) {
 	}
 	var capturer capturer
 	if cl.Capture > 0 {
-		capturer = c.capture
+		capturer = cw.capture
 	}
 	return clusterJobs{
 		Capture: capturer,
-		Listed:  c.share,
-		Drilled: c.LastDrill,
+		Listed:  cw.share,
+		Drilled: cw.LastDrill,
 		Readiness: func(ctx context.Context, h *history.History) (*diagnosis.Readiness, error) {
-			return c.Check.LastReadiness(ctx, c.Check.Glance(ctx, repo, h))
+			return cw.Check.LastReadiness(ctx, cw.Check.ReadinessProbe(ctx, repo, h))
 		},
 		RPO:  time.Duration(cl.Objectives.RPO),
 		Name: cl.Name, Settings: settings, Repository: repo, Jobs: jobs,
 		Jitter: time.Duration(cl.Schedules.Jitter), Deadline: time.Duration(cl.Schedules.Deadline),
-		Interval: c.interval,
+		Interval: cw.interval,
 		// One observation sends each request to all members at once, but asks one after the other for the member list.
 		// A member that hangs costs the whole timeout, and some seconds to find out why.
-		Patience: time.Duration(max(len(cl.Endpoints), 3)+3) * (time.Duration(cl.Snapshot.DialTimeout) +
+		Timeout: time.Duration(max(len(cl.Endpoints), 3)+3) * (time.Duration(cl.Snapshot.DialTimeout) +
 			3*time.Second),
-		Watch: c.watch,
+		Watch: cw.watch,
 		Judge: func(now time.Time, s Stored) []message.Finding {
-			c.lineEnds.Store(new(findLineEnds(s)))
+			cw.lineEnds.Store(new(findLineEnds(s)))
 			s.Verdicts, s.Revision = check.OpenVerdicts(s.Restores, s.Snaps), revision.Load()
 			if s.Drill != nil {
 				s.LastDrill = s.Drill.Time
 			}
-			s.allowForCapture(now, 2*time.Duration(cl.Capture)+capturePatience)
-			all := s.Judge(cl.Name, now, c.Check.Objectives)
+			s.allowForCapture(now, 2*time.Duration(cl.Capture)+captureGrace)
+			all := s.Judge(cl.Name, now, cw.Check.Objectives)
 			// The service itself reports the stores that do not answer, once for all clusters.
 			if len(repository.StoreErrors(errors.Join(s.SnapsErr, s.HoldsErr))) > 0 {
 				all = slices.DeleteFunc(all, func(p message.Finding) bool { return p.Name == Stores })
 			}
 			all = serviceProblems(cl.Name, append(all, s.defects.raised()...))
-			hasStalled := c.progress.hasStalled(s)
+			hasStalled := cw.progress.hasStalled(s)
 			for i, p := range all {
 				all[i].Quiet = p.Name == check.ProblemHeld && !hasStalled
 			}
@@ -140,33 +140,33 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (clusterJobs, error) {
 		Unproven: func(r catalog.Run) bool { return check.DescribeUnproven(r, nil, nil) != "" },
 		List: func(ctx context.Context) (any, error) {
 			h := history.Load(ctx, repo)
-			if h.Warn(c.program.Log.With("cluster", cl.Name)); h.SnapsErr != nil && len(h.Snaps) == 0 {
+			if h.Warn(cw.program.Log.With("cluster", cl.Name)); h.SnapsErr != nil && len(h.Snaps) == 0 {
 				return nil, h.SnapsErr
 			}
-			return backup.ListEntries(c.Config.Name, h.Snaps), nil
+			return backup.ListEntries(cw.Config.Name, h.Snaps), nil
 		},
 		Schedules: func(ctx context.Context, next int) (any, error) { return Upcoming(ctx, cl, repo, time.Now(), next) },
 		Check: func(ctx context.Context) (any, error) {
-			c.forget("")
-			return check.Run(ctx, c.watchedTarget(), 0)
+			cw.forget("")
+			return check.Run(ctx, cw.watchedTarget(), 0)
 		},
 	}, nil
 }
 
 // share implements [clusterJobs.Listed].
-func (c clusterWork) share(h *history.History) {
-	c.histories.share(h)
+func (cw clusterWork) share(h *history.History) {
+	cw.histories.share(h)
 	select {
-	case c.listed <- h:
+	case cw.listed <- h:
 	default:
 	}
 }
 
 // forget makes the next read of each object of the cluster below a prefix go to its store.
-func (c clusterWork) forget(prefix string) {
-	path := cmp.Or(c.Repository.Options().Path, c.Config.Name)
-	for _, store := range c.Config.Stores {
-		c.caches[store].Forget(path + "/" + prefix)
+func (cw clusterWork) forget(prefix string) {
+	path := cmp.Or(cw.Repository.Options().Path, cw.Config.Name)
+	for _, store := range cw.Config.Stores {
+		cw.caches[store].Forget(path + "/" + prefix)
 	}
 }
 

@@ -45,9 +45,9 @@ func TestAPI(t *testing.T) {
 	began := make(chan string, 10)
 	cluster := func(name string) clusterJobs {
 		return clusterJobs{Name: name, Repository: memoryRepository(t, name),
-			Jobs: map[Kind]job{KindSnapshot: {Work: func(context.Context, *slog.Logger, string) (CaptureReport, error) {
+			Jobs: map[Kind]job{KindSnapshot: {Work: func(context.Context, *slog.Logger, string) (JobReport, error) {
 				began <- name
-				return CaptureReport{}, nil
+				return JobReport{}, nil
 			}}},
 			List:      func(context.Context) (any, error) { return []string{"backup of " + name}, nil },
 			Schedules: func(_ context.Context, next int) (any, error) { return []int{next}, nil },
@@ -70,7 +70,7 @@ func TestAPI(t *testing.T) {
 	}
 	go func() { defer close(ended); s.Run(ctx, []clusterJobs{drilled, cluster("b")}) }()
 	<-s.Begun()
-	follows := func(u *unit) bool { return u.current().Role != Leader }
+	follows := func(u *clusterRunner) bool { return u.current().Role != Leader }
 	for deadline := time.Now().Add(time.Minute); slices.ContainsFunc(s.sorted(), follows); {
 		if time.Now().After(deadline) {
 			t.Fatal("the only replica does not lead")

@@ -42,21 +42,21 @@ const (
 	stopped Outcome = "stopped" // undone, because the service stops or its lease was lost
 )
 
-// reason is the cause of an outcome other than OK.
-type reason string
+// failureReason is the cause of an outcome other than OK.
+type failureReason string
 
 // The reasons. They are labels of metrics. The error describes the details.
 const (
-	unreachable  reason = "unreachable"  // no member could be asked
-	denied       reason = "denied"       // credentials of etcd or of a store
-	storeFailed  reason = "store"        // a store did not answer, or is full
-	verification reason = "verification" // data differs from what it must be
-	decryption   reason = "decryption"   // no key that fits
-	held         reason = "held"         // a restore is under way
-	unusual      reason = "unusual"      // what the run was to do looks like a mistake, so it did nothing
-	deadline     reason = "deadline"     // the run took too long
-	interrupted  reason = "interrupted"  // the service stops, or the lease was lost
-	other        reason = "other"
+	unreachable  failureReason = "unreachable"  // no member could be asked
+	denied       failureReason = "denied"       // credentials of etcd or of a store
+	storeFailed  failureReason = "store"        // a store did not answer, or is full
+	verification failureReason = "verification" // data differs from what it must be
+	decryption   failureReason = "decryption"   // no key that fits
+	held         failureReason = "held"         // a restore is under way
+	unusual      failureReason = "unusual"      // what the run was to do looks like a mistake, so it did nothing
+	deadline     failureReason = "deadline"     // the run took too long
+	interrupted  failureReason = "interrupted"  // the service stops, or the lease was lost
+	other        failureReason = "other"
 )
 
 // A jobRun is one attempt to do scheduled or demanded work.
@@ -70,11 +70,11 @@ type jobRun struct {
 	extra extraReason // empty for a scheduled run
 }
 
-// A result is how a Run ended.
-type result struct {
+// A jobResult is how a [jobRun] has ended.
+type jobResult struct {
 	Ended   time.Time
 	Outcome Outcome
-	Reason  reason
+	Reason  failureReason
 	Err     error  // for people; nil with OK
 	Again   bool   // a further attempt follows
 	RunID   string // of the record in the stores; "" without a record
@@ -93,7 +93,7 @@ type result struct {
 	// PortableAlerts are Alerts, in their order, without the options of this call. Other replicas read them.
 	PortableAlerts []string
 
-	doubts catalog.Run // the record of PortableAlerts
+	suspicions catalog.Run // the record of PortableAlerts
 }
 
 // Role is what a replica is to a cluster.
@@ -108,8 +108,8 @@ const (
 	Orphan Role = "orphan"
 )
 
-// state is what the service knows of a cluster.
-type state struct {
+// runnerState is what the service knows of a cluster.
+type runnerState struct {
 	Cluster  string
 	Role     Role
 	Held     bool               // a restore is under way
@@ -156,7 +156,7 @@ func (s Stored) Known() bool { return s.Complete || len(s.Snaps) > 0 }
 // addEarlier adds the results of an earlier listing for stores that did not answer this time.
 func (s *Stored) addEarlier(old Stored) {
 	if s.SnapsErr != nil {
-		away := repository.StoreErrors(s.SnapsErr)
+		failures := repository.StoreErrors(s.SnapsErr)
 		s.Complete, s.Unlocked = old.Complete, old.Unlocked
 		if len(s.Tampered) == 0 {
 			s.Tampered = old.Tampered
@@ -164,7 +164,7 @@ func (s *Stored) addEarlier(old Stored) {
 		s.Snaps = catalog.Merge(func(yield func(string, []catalog.Snapshot) bool) {
 			for store := range s.StoreErr {
 				from := s.Snaps
-				if slices.ContainsFunc(away, func(e *repository.StoreError) bool { return e.Store == store }) {
+				if slices.ContainsFunc(failures, func(e *repository.StoreError) bool { return e.Store == store }) {
 					from = old.Snaps
 				}
 				var held []catalog.Snapshot
@@ -271,10 +271,10 @@ type Alert struct {
 type Events interface {
 	// RunStarted and RunEnded come in pairs for each attempt.
 	RunStarted(jobRun)
-	RunEnded(jobRun, result)
+	RunEnded(jobRun, jobResult)
 	// StateChanged comes whenever any part of a cluster's state changed, with the whole of it, and with an empty Role
 	// for a cluster that the configuration no longer has.
-	StateChanged(state)
+	StateChanged(runnerState)
 	// Alerted is called when a problem begins, when its words change, and when it has ended.
 	Alerted(Alert)
 	// Restored is called once for each restore or rollback that ends during a term.
@@ -283,7 +283,7 @@ type Events interface {
 
 // Watcher observes one cluster. [clusterJobs.Watch] opens one.
 type Watcher interface {
-	// Observe asks all members once. It ends soon after ctx does, which has [clusterJobs.Patience]. A cluster that is down
+	// Observe asks all members once. It ends soon after ctx does, which has [clusterJobs.Timeout]. A cluster that is down
 	// is an observation and no error. Calls never overlap. The watcher applies thresholds and
 	// hysteresis, so that the returned problems are open.
 	Observe(ctx context.Context) (Observation, error)

@@ -58,7 +58,7 @@ func (a api) Handler() http.Handler {
 	mux.Handle("GET /{$}", a.reader(a.page))
 	mux.Handle("GET /clusters/{cluster}", a.reader(a.clusterPage))
 	mux.Handle("GET /clusters/{cluster}/drills/{drill}", a.reader(a.drillPage))
-	for path, query := range map[string]query{
+	for path, query := range map[string]apiQuery{
 		"clusters":                       a.queryStates,
 		"alerts":                         a.queryProblems,
 		"list":                           a.queryAll(backupsOf),
@@ -77,10 +77,10 @@ func (a api) Handler() http.Handler {
 	return mux
 }
 
-// query returns the response to a GET request of the API, which is written as JSON.
-type query func(ctx context.Context, r *http.Request) (any, error)
+// apiQuery returns the response to a GET request of the API, which is written as JSON.
+type apiQuery func(ctx context.Context, r *http.Request) (any, error)
 
-func (q query) serve(w http.ResponseWriter, r *http.Request) {
+func (q apiQuery) serve(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), apiTimeout)
 	defer cancel()
 	v, err := q(ctx, r)
@@ -99,26 +99,26 @@ func (a api) queryProblems(_ context.Context, r *http.Request) (any, error) {
 
 // queryObservation returns the last observation; null on a replica that does not watch the cluster.
 func (a api) queryObservation(_ context.Context, r *http.Request) (any, error) {
-	u, err := a.Service.unit(r.PathValue("cluster"))
+	cr, err := a.Service.unit(r.PathValue("cluster"))
 	if err != nil {
 		return nil, err
 	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.seen.Detail, nil
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	return cr.seen.Detail, nil
 }
 
 // queryCheck returns the result of a check. A check is expensive, so a caller shares the one that is under way, which
 // therefore continues if its first caller disconnects.
 func (a api) queryCheck(ctx context.Context, r *http.Request) (any, error) {
-	u, err := a.Service.unit(r.PathValue("cluster"))
+	cr, err := a.Service.unit(r.PathValue("cluster"))
 	if err != nil {
 		return nil, err
 	}
-	result, err, _ := u.checks.Do(u.name, func() (any, error) {
+	result, err, _ := cr.checks.Do(cr.name, func() (any, error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), apiTimeout)
 		defer cancel()
-		c, _ := u.configuration()
+		c, _ := cr.configuration()
 		return c.Check(ctx)
 	})
 	return result, err
@@ -187,24 +187,24 @@ func statusOf(err error) int {
 }
 
 // queryOne returns the query for the cluster in the path.
-func (a api) queryOne(f clusterQuery) query {
+func (a api) queryOne(f clusterQuery) apiQuery {
 	return func(ctx context.Context, r *http.Request) (any, error) {
-		u, err := a.Service.unit(r.PathValue("cluster"))
+		cr, err := a.Service.unit(r.PathValue("cluster"))
 		if err != nil {
 			return nil, err
 		}
-		c, _ := u.configuration()
+		c, _ := cr.configuration()
 		return f(ctx, c, r)
 	}
 }
 
 // queryAll returns the query for all clusters, whose arrays it joins. It fails if one cluster fails, because a part of
 // the result would look complete.
-func (a api) queryAll(f clusterQuery) query {
+func (a api) queryAll(f clusterQuery) apiQuery {
 	return func(ctx context.Context, r *http.Request) (any, error) {
 		joined := []json.RawMessage{}
-		for _, u := range a.Service.sorted() {
-			c, _ := u.configuration()
+		for _, cr := range a.Service.sorted() {
+			c, _ := cr.configuration()
 			v, err := f(ctx, c, r)
 			if err != nil {
 				return nil, fmt.Errorf("cluster %s: %w", c.Name, err)
@@ -259,7 +259,7 @@ func (a api) writer(next http.HandlerFunc) http.Handler {
 func (a api) authorize(w http.ResponseWriter, r *http.Request, password bool) bool {
 	want, err := a.Token()
 	if err != nil || want == "" {
-		a.Service.o.Log.Error("the token of the API cannot be read", "error", err)
+		a.Service.options.Log.Error("the token of the API cannot be read", "error", err)
 		writeError(w, http.StatusServiceUnavailable, "the token of the API cannot be read",
 			"see the log of the service")
 		return false

@@ -102,11 +102,11 @@ func TestFirstBackupIsAwaited(t *testing.T) {
 	for _, fails := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			repo := memoryRepository(t, "dcs")
-			work := func(ctx context.Context, _ *slog.Logger, _ string) (CaptureReport, error) {
+			work := func(ctx context.Context, _ *slog.Logger, _ string) (JobReport, error) {
 				if time.Sleep(2 * firstBaseTime); fails {
-					return CaptureReport{}, errOdd
+					return JobReport{}, errOdd
 				}
-				return CaptureReport{Backup: "b1"}, stored(ctx, repo)
+				return JobReport{Backup: "b1"}, stored(ctx, repo)
 			}
 			_, j, stop := serve(t, serviceOptions{}, clusterJobs{Name: "dcs", Repository: repo, Judge: aged,
 				Jobs: map[Kind]job{KindSnapshot: {Schedule: every(t, "@daily"), Work: work}}})
@@ -186,9 +186,9 @@ func TestRunsThatWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		job := func(takes time.Duration) map[Kind]job {
 			return map[Kind]job{KindSnapshot: {Schedule: every(t, "@daily"),
-				Work: func(context.Context, *slog.Logger, string) (CaptureReport, error) {
+				Work: func(context.Context, *slog.Logger, string) (JobReport, error) {
 					time.Sleep(takes)
-					return CaptureReport{}, nil
+					return JobReport{}, nil
 				}}}
 		}
 		s, j, stop := serve(t, serviceOptions{AtOnce: 1}, clusterJobs{Name: "slow", Repository: memoryRepository(t, "slow"),
@@ -226,7 +226,7 @@ func TestLooksThatTakeLong(t *testing.T) {
 		slow := &eye{problems: []message.Finding{{Name: "quorum", Severity: message.Critical, What: "two of three hang"}}}
 		watch := func(w Watcher) clusterJobs {
 			return clusterJobs{Name: "dcs", Repository: memoryRepository(t, "dcs"), Interval: 5 * time.Second,
-				Patience: 20 * time.Second, Watch: func() (Watcher, func(), error) { return w, func() {}, nil }}
+				Timeout: 20 * time.Second, Watch: func() (Watcher, func(), error) { return w, func() {}, nil }}
 		}
 		_, j, stop := serve(t, serviceOptions{}, watch(delayed{slow}))
 		time.Sleep(15 * time.Second)
@@ -276,12 +276,12 @@ func TestOneStoreIsOneProblem(t *testing.T) {
 			clusters = append(clusters,
 				clusterJobs{Name: name, Repository: repo,
 					Jobs: map[Kind]job{KindSnapshot: {Schedule: every(t, "0 * * * *"),
-						Work: func(context.Context, *slog.Logger, string) (CaptureReport, error) {
+						Work: func(context.Context, *slog.Logger, string) (JobReport, error) {
 							if broken.Load() || halting.Load() {
-								return CaptureReport{Backup: "b1"},
+								return JobReport{Backup: "b1"},
 									fmt.Errorf("%w: %w", errPart, &repository.StoreError{Store: "main", Err: away})
 							}
-							return CaptureReport{Backup: "b1"}, nil
+							return JobReport{Backup: "b1"}, nil
 						}}}})
 		}
 		s, j, stop := serve(t, serviceOptions{}, clusters...)
@@ -349,7 +349,7 @@ func TestReloadKeepsProblems(t *testing.T) {
 		down := message.Finding{Name: "quorum", Severity: message.Critical, What: "one more and it is gone"}
 		with := func(settings string, w Watcher) clusterJobs {
 			return clusterJobs{Name: "dcs", Settings: settings, Repository: memoryRepository(t, "dcs"),
-				Interval: 15 * time.Second, Patience: time.Minute,
+				Interval: 15 * time.Second, Timeout: time.Minute,
 				Watch: func() (Watcher, func(), error) { return w, func() {}, nil }}
 		}
 		s, j, stop := serve(t, serviceOptions{}, with("1", &eye{problems: []message.Finding{down}}))
@@ -384,11 +384,11 @@ func TestDeniedStoreIsOneProblem(t *testing.T) {
 		}})
 		repo := repositoryOf(t, "dcs", repository.Named{Name: "main", Store: memory.New(time.Now)},
 			repository.Named{Name: "offsite", Store: offsite})
-		work := func(context.Context, *slog.Logger, string) (CaptureReport, error) {
+		work := func(context.Context, *slog.Logger, string) (JobReport, error) {
 			if expired.Load() {
-				return CaptureReport{}, fmt.Errorf("%w: %w", errPart, &repository.StoreError{Store: "offsite", Err: denied})
+				return JobReport{}, fmt.Errorf("%w: %w", errPart, &repository.StoreError{Store: "offsite", Err: denied})
 			}
-			return CaptureReport{}, nil
+			return JobReport{}, nil
 		}
 		s, j, stop := serve(t, serviceOptions{}, clusterJobs{Name: "dcs", Repository: repo, Jobs: map[Kind]job{
 			KindSnapshot: {Schedule: every(t, "*/10 * * * *"), Work: work}, KindExpire: {After: KindSnapshot, Work: work},
@@ -420,12 +420,12 @@ func TestOutageBeginsDuringAListing(t *testing.T) {
 		}})
 		repo := repositoryOf(t, "dcs", repository.Named{Name: "main", Store: memory.New(time.Now)},
 			repository.Named{Name: "offsite", Store: offsite})
-		work := func(context.Context, *slog.Logger, string) (CaptureReport, error) {
+		work := func(context.Context, *slog.Logger, string) (JobReport, error) {
 			if time.Sleep(time.Second); down.Load() {
-				return CaptureReport{}, fmt.Errorf("%w: %w", errPart, &repository.StoreError{Store: "offsite", Err: away})
+				return JobReport{}, fmt.Errorf("%w: %w", errPart, &repository.StoreError{Store: "offsite", Err: away})
 			}
 			backedUp.Store(true)
-			return CaptureReport{}, nil
+			return JobReport{}, nil
 		}
 		s, j, stop := serve(t, serviceOptions{}, clusterJobs{Name: "dcs", Repository: repo, Jobs: map[Kind]job{
 			KindSnapshot: {Schedule: every(t, "*/10 * * * *"), Work: work}, KindExpire: {After: KindSnapshot, Work: work}}})
@@ -448,11 +448,11 @@ func TestBackupsOfAClusterThatIsDown(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := &eye{}
 				_, j, stop := serve(t, serviceOptions{}, clusterJobs{Name: "dcs", Repository: memoryRepository(t, "dcs"),
-					Interval: 15 * time.Second, Patience: time.Minute,
+					Interval: 15 * time.Second, Timeout: time.Minute,
 					Watch: func() (Watcher, func(), error) { return w, func() {}, nil },
 					Jobs: map[Kind]job{KindSnapshot: {Schedule: every(t, "*/10 * * * *"),
-						Work: func(context.Context, *slog.Logger, string) (CaptureReport, error) {
-							return CaptureReport{}, errSilent
+						Work: func(context.Context, *slog.Logger, string) (JobReport, error) {
+							return JobReport{}, errSilent
 						}}}})
 				defer stop()
 				time.Sleep(time.Minute) // backups fail before the watcher is sure

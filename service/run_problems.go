@@ -22,44 +22,44 @@ type runProblem struct {
 func runSource(kind Kind) string { return "run " + string(kind) }
 
 // judge records the problems of a run that has ended.
-func (u *unit) judge(run jobRun, r result) {
+func (cr *clusterRunner) judge(run jobRun, r jobResult) {
 	switch r.Outcome {
 	case ok:
-		u.setRunProblem(run, r, message.Finding{})
+		cr.setRunProblem(run, r, message.Finding{})
 	case partly:
 		p := message.Finding{Name: partlyName(run.Kind), Severity: message.Warning,
-			What:   fmt.Sprintf("%s of %s is not done in every store: %v", run.Kind, u.name, r.Err),
+			What:   fmt.Sprintf("%s of %s is not done in every store: %v", run.Kind, cr.name, r.Err),
 			Advice: "look at the store; what is missing is made up for when it is back"}
 		if run.Kind == KindDrill {
-			p.What, p.Advice = fmt.Sprintf("the drill of %s missed an objective: %v", u.name, r.Err), ""
+			p.What, p.Advice = fmt.Sprintf("the drill of %s missed an objective: %v", cr.name, r.Err), ""
 		}
-		u.setRunProblem(run, r, p)
+		cr.setRunProblem(run, r, p)
 	case failed:
-		if r.Again && run.Attempt < patience {
+		if r.Again && run.Attempt < failuresBeforeAlert {
 			break
 		}
 		severity := message.Warning
 		if run.Kind == KindSnapshot || r.Reason == verification {
 			severity = message.Critical
 		}
-		u.setRunProblem(run, r, message.Finding{Name: failedName(run.Kind), Severity: severity,
-			What: fmt.Sprintf("%s of %s failed: %v", run.Kind, u.name, r.Err)})
+		cr.setRunProblem(run, r, message.Finding{Name: failedName(run.Kind), Severity: severity,
+			What: fmt.Sprintf("%s of %s failed: %v", run.Kind, cr.name, r.Err)})
 	case skipped, stopped:
 	}
 	if run.Kind == KindSnapshot && (r.Outcome == ok || r.Outcome == partly) {
-		found := map[string]doubt{}
+		found := map[string]suspicion{}
 		for i, portable := range r.PortableAlerts {
-			found[portable] = doubt{backup: r.Backup, record: r.doubts, text: r.Alerts[i]}
+			found[portable] = suspicion{backup: r.Backup, record: r.suspicions, text: r.Alerts[i]}
 		}
-		u.suspect(r.Ended, found, nil)
+		cr.suspect(r.Ended, found, nil)
 	}
 }
 
 // setRunProblem records the problem of the last run of a kind. The zero Finding means that the run was successful.
 // reportRuns reports the problem after the stores were listed.
-func (u *unit) setRunProblem(run jobRun, r result, p message.Finding) {
-	stored := u.current().Stored
-	u.s.problems.withSource(u.name, runSource(run.Kind), func(s *sourceProblems) {
+func (cr *clusterRunner) setRunProblem(run jobRun, r jobResult, p message.Finding) {
+	stored := cr.current().Stored
+	cr.service.problems.withSource(cr.name, runSource(run.Kind), func(s *sourceProblems) {
 		last := &runProblem{Finding: p, ended: r.Ended, stores: unreached(r), unreachable: r.Reason == unreachable}
 		last.reported = s.run != nil && s.run.reported
 		s.run = last
@@ -71,7 +71,7 @@ func (u *unit) setRunProblem(run jobRun, r result, p message.Finding) {
 }
 
 // unreached returns the stores that a run could not use, if it had no other problem.
-func unreached(r result) (stores []string) {
+func unreached(r jobResult) (stores []string) {
 	if r.Reason != storeFailed && r.Reason != denied {
 		return nil
 	}
@@ -87,14 +87,15 @@ func (s *Stored) cannotList(stores []string) bool {
 		!slices.ContainsFunc(stores, func(name string) bool { return s.StoreErr[name] == nil })
 }
 
-// reportRuns reports the problems of the last runs. A run that only lacked stores that are away by the listing after it
-// is not reported, because the outage is. Neither is a run that found no member, if the cluster is reported as down.
-func (u *unit) reportRuns(c clusterJobs, stored *Stored, now time.Time) {
-	down := u.isDown()
+// reportRuns reports the problems of the last runs. A run that only lacked stores that are unreachable by the listing
+// after it is not reported, because the outage is. Neither is a run that found no member, if the cluster is reported as
+// down.
+func (cr *clusterRunner) reportRuns(c clusterJobs, stored *Stored, now time.Time) {
+	down := cr.isDown()
 	for _, kind := range kinds {
-		u.s.problems.withSource(u.name, runSource(kind), func(s *sourceProblems) {
+		cr.service.problems.withSource(cr.name, runSource(kind), func(s *sourceProblems) {
 			if s.run == nil {
-				u.s.problems.replace(u.name, s, nil)
+				cr.service.problems.replace(cr.name, s, nil)
 				return
 			}
 			if last := s.run; !last.reported {
@@ -109,7 +110,7 @@ func (u *unit) reportRuns(c clusterJobs, stored *Stored, now time.Time) {
 				}
 				last.reported = true
 			}
-			u.s.problems.replace(u.name, s, nil, s.run.Finding)
+			cr.service.problems.replace(cr.name, s, nil, s.run.Finding)
 		})
 	}
 }

@@ -74,15 +74,15 @@ type StoreState struct {
 
 func (s *service) states() []ClusterState {
 	all := []ClusterState{}
-	for _, u := range s.sorted() {
-		now := u.current()
+	for _, cr := range s.sorted() {
+		now := cr.current()
 		c := ClusterState{Cluster: now.Cluster, Role: now.Role, Held: now.Held, Next: now.Next,
 			Alerts: len(s.problems.list(now.Cluster))}
-		u.mu.Lock()
-		c.Members, c.Outages, c.RPO = u.seen.Members, slices.Clone(u.outages), u.cluster.RPO
-		c.Quorum = u.seen.Quorum
-		live := u.seen.Agents
-		u.mu.Unlock()
+		cr.mu.Lock()
+		c.Members, c.Outages, c.RPO = cr.seen.Members, slices.Clone(cr.outages), cr.cluster.RPO
+		c.Quorum = cr.seen.Quorum
+		live := cr.seen.Agents
+		cr.mu.Unlock()
 		if now.Stored != nil {
 			c.stored(*now.Stored)
 		}
@@ -215,7 +215,7 @@ type Status struct {
 }
 
 func (a api) status() Status {
-	s := Status{Now: a.Service.o.Now().UTC(), Host: a.Service.o.Host, Version: a.Service.o.Version,
+	s := Status{Now: a.Service.options.Now().UTC(), Host: a.Service.options.Host, Version: a.Service.options.Version,
 		Metrics: a.Metrics != nil, Clusters: a.Service.states(), Alerts: a.Service.problems.list("")}
 	if err := a.Service.Ready(); err != nil {
 		s.Down = err.Error()

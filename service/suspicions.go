@@ -16,31 +16,31 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// doubtDuration is how long a suspicious backup is reported, unless a person acknowledges it. The next backup does not
-// end the report.
-const doubtDuration = 24 * time.Hour
+// suspicionDuration is how long a suspicious backup is reported, unless a person acknowledges it. The next backup does
+// not end the report.
+const suspicionDuration = 24 * time.Hour
 
 // timeToRecord is how long a person has for the last call of restore --data-dir, which records the restore. Writes that
 // the restored cluster lacks are reported at once, by another problem.
 const timeToRecord = 15 * time.Minute
 
-// doubtSource is the source of the problem of suspicious backups.
-const doubtSource = "doubts"
+// suspicionSource is the source of the problem of suspicious backups.
+const suspicionSource = "doubts"
 
-// doubt is something suspicious about backups.
-type doubt struct {
+// suspicion is something suspicious about backups.
+type suspicion struct {
 	backup string      // the first backup that has it
 	record catalog.Run // of the last backup that has it; the next leader, or this one after a restart, reads it
 	text   string      // with the options of this call; "" if only the record is known
 }
 
-// recordDoubts records what is suspicious about a backup, and returns the record.
-func (s *service) recordDoubts(ctx context.Context, log *slog.Logger, c clusterJobs, r result) catalog.Run {
+// recordSuspicions records what is suspicious about a backup, and returns the record.
+func (s *service) recordSuspicions(ctx context.Context, log *slog.Logger, c clusterJobs, r jobResult) catalog.Run {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), smallTimeout)
 	defer cancel()
 	detail, err := json.Marshal(r.PortableAlerts)
 	record := catalog.Run{ID: catalog.NewID(catalog.KindRun), Kind: catalog.DoubtRecords, Outcome: "ok",
-		Cluster: c.Name, Host: s.o.Host, Version: s.o.Version, Started: r.Ended.UTC(),
+		Cluster: c.Name, Host: s.options.Host, Version: s.options.Version, Started: r.Ended.UTC(),
 		Ended: r.Ended.UTC(), Snapshot: r.Backup, Detail: detail}
 	if err == nil {
 		err = c.Repository.Record(ctx, record)
@@ -54,20 +54,20 @@ func (s *service) recordDoubts(ctx context.Context, log *slog.Logger, c clusterJ
 
 // recall reports the suspicious backups that any replica found within the last day, unless a person has acknowledged
 // them or has restored the cluster since. It returns false if some records could not be read.
-func (u *unit) recall(ctx context.Context, c clusterJobs, term int) bool {
-	leave, err := u.s.small.Enter(ctx, "records")
+func (cr *clusterRunner) recall(ctx context.Context, c clusterJobs, term int) bool {
+	leave, err := cr.service.small.Enter(ctx, "records")
 	if err != nil {
 		return false
 	}
 	defer leave()
 	read, cancel := context.WithTimeout(ctx, smallTimeout)
 	defer cancel()
-	now := u.s.o.Now()
-	records, err := c.Repository.Doubts(read, now.Add(-doubtDuration))
+	now := cr.service.options.Now()
+	records, err := c.Repository.Doubts(read, now.Add(-suspicionDuration))
 	if err != nil && ctx.Err() == nil {
-		u.s.o.Log.Warn("not every record of suspicious backups could be read", "cluster", c.Name, "error", err)
+		cr.service.options.Log.Warn("not every record of suspicious backups could be read", "cluster", c.Name, "error", err)
 	}
-	found := map[string]doubt{}
+	found := map[string]suspicion{}
 	var settled []string
 	repaired := findRepaired(read, c, records)
 	for _, r := range records {
@@ -77,7 +77,7 @@ func (u *unit) recall(ctx context.Context, c clusterJobs, term int) bool {
 		}
 		var texts []string
 		if err := json.Unmarshal(r.Detail, &texts); err != nil {
-			u.s.o.Log.Warn("what was suspicious of an earlier backup cannot be read",
+			cr.service.options.Log.Warn("what was suspicious of an earlier backup cannot be read",
 				"cluster", c.Name, "run", r.ID, "error", err)
 		}
 		for _, text := range texts {
@@ -85,10 +85,10 @@ func (u *unit) recall(ctx context.Context, c clusterJobs, term int) bool {
 			if d, known := found[text]; known {
 				first = d.backup
 			}
-			found[text] = doubt{backup: first, record: r}
+			found[text] = suspicion{backup: first, record: r}
 		}
 	}
-	u.duringTerm(term, func() { u.suspect(now, found, settled) })
+	cr.duringTerm(term, func() { cr.suspect(now, found, settled) })
 	return err == nil
 }
 
@@ -112,36 +112,38 @@ func findRepaired(ctx context.Context, c clusterJobs, records []catalog.Run) map
 
 // suspect reports what was found, and what was found before unless it is a day old or settled: the ids of records
 // that a person has acknowledged.
-func (u *unit) suspect(now time.Time, found map[string]doubt, settled []string) {
-	u.s.problems.withSource(u.name, doubtSource, func(s *sourceProblems) {
-		maps.DeleteFunc(s.doubts, func(_ string, d doubt) bool { return slices.Contains(settled, d.record.ID) })
+func (cr *clusterRunner) suspect(now time.Time, found map[string]suspicion, settled []string) {
+	cr.service.problems.withSource(cr.name, suspicionSource, func(s *sourceProblems) {
+		maps.DeleteFunc(s.suspicions, func(_ string, d suspicion) bool { return slices.Contains(settled, d.record.ID) })
 		for text, d := range found {
-			if first, known := s.doubts[text]; known {
+			if first, known := s.suspicions[text]; known {
 				d.backup, d.text = first.backup, cmp.Or(d.text, first.text)
 			}
-			s.doubts[text] = d
+			s.suspicions[text] = d
 		}
-		maps.DeleteFunc(s.doubts, func(_ string, d doubt) bool { return now.Sub(d.record.Started) > doubtDuration })
-		u.s.problems.replace(u.name, s, nil, suspicious(u.name, findDue(s.doubts, now))...)
+		maps.DeleteFunc(s.suspicions, func(_ string, d suspicion) bool {
+			return now.Sub(d.record.Started) > suspicionDuration
+		})
+		cr.service.problems.replace(cr.name, s, nil, suspicious(cr.name, findDue(s.suspicions, now))...)
 	})
 }
 
-// findDue returns the doubts without that of a restore which a person may still be finishing.
-func findDue(doubts map[string]doubt, now time.Time) map[string]doubt {
-	due := maps.Clone(doubts)
+// findDue returns the suspicions without the one about a restore that the operator may still be finishing.
+func findDue(suspicions map[string]suspicion, now time.Time) map[string]suspicion {
+	due := maps.Clone(suspicions)
 	if d, found := due[message.UnrecordedRestore]; found && now.Sub(d.record.Started) < timeToRecord {
 		delete(due, message.UnrecordedRestore)
 	}
 	return due
 }
 
-// suspicious returns the problem that contains all doubts about the backups of a cluster, if there are any.
-func suspicious(cluster string, doubts map[string]doubt) []message.Finding {
-	if len(doubts) == 0 {
+// suspicious returns the problem that contains all suspicions about the backups of a cluster, if there are any.
+func suspicious(cluster string, suspicions map[string]suspicion) []message.Finding {
+	if len(suspicions) == 0 {
 		return nil
 	}
 	var texts, backups []string
-	for text, d := range doubts {
+	for text, d := range suspicions {
 		texts = append(texts, fmt.Sprintf("backup %s: %s", d.backup, cmp.Or(d.text, text)))
 		backups = append(backups, d.backup)
 	}
@@ -156,10 +158,10 @@ func suspicious(cluster string, doubts map[string]doubt) []message.Finding {
 	return []message.Finding{p.Offering(choices...)}
 }
 
-// doubted returns the records of what is reported as suspicious.
-func (u *unit) doubted() (records []catalog.Run) {
-	u.s.problems.withSource(u.name, doubtSource, func(s *sourceProblems) {
-		for _, d := range s.doubts {
+// suspicionRecords returns the records of what is reported as suspicious.
+func (cr *clusterRunner) suspicionRecords() (records []catalog.Run) {
+	cr.service.problems.withSource(cr.name, suspicionSource, func(s *sourceProblems) {
+		for _, d := range s.suspicions {
 			records = append(records, d.record)
 		}
 	})

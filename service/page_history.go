@@ -62,16 +62,16 @@ func trackOutages(outages []Outage, down bool, now time.Time) []Outage {
 	return outages
 }
 
-// mark is a bar in the picture. X and Width are in hours.
-type mark struct {
+// historyBar is a bar in the picture. X and Width are in hours.
+type historyBar struct {
 	X, Width float64
 	Class    string
 	Title    string
 }
 
 // picture returns the bars for backups, gaps, drills and outages. rpo is the objective, or 0: then there are no gaps.
-func (h *History) picture(outages []Outage, rpo time.Duration, now time.Time) []mark {
-	var marks []mark
+func (h *History) picture(outages []Outage, rpo time.Duration, now time.Time) []historyBar {
+	var marks []historyBar
 	add := func(i int, class, what string) {
 		if last := len(marks) - 1; last >= 0 && marks[last].Class == class && marks[last].X+
 			marks[last].Width == float64(i) {
@@ -79,7 +79,7 @@ func (h *History) picture(outages []Outage, rpo time.Duration, now time.Time) []
 			return
 		}
 		at := h.From.Add(time.Duration(i) * time.Hour)
-		marks = append(marks, mark{float64(i), 1, class, what + ", " + at.Format("2006-01-02 15:04 UTC")})
+		marks = append(marks, historyBar{float64(i), 1, class, what + ", " + at.Format("2006-01-02 15:04 UTC")})
 	}
 	last := -1 // hour of the last backup
 	for i, hour := range h.hours {
@@ -110,7 +110,7 @@ func (h *History) picture(outages []Outage, rpo time.Duration, now time.Time) []
 			until = now
 		}
 		x := max(0, o.From.Sub(h.From).Hours())
-		marks = append(marks, mark{x, max(0.7, until.Sub(h.From).Hours()-x), "outage",
+		marks = append(marks, historyBar{x, max(0.7, until.Sub(h.From).Hours()-x), "outage",
 			fmt.Sprintf("outage from %s to %s",
 				o.From.UTC().Format("2006-01-02 15:04"), until.UTC().Format("2006-01-02 15:04 UTC"))})
 	}
@@ -118,7 +118,7 @@ func (h *History) picture(outages []Outage, rpo time.Duration, now time.Time) []
 }
 
 // Lane returns the vertical position of a bar.
-func (m mark) Lane() int {
+func (m historyBar) Lane() int {
 	switch {
 	case m.Class == "outage":
 		return 24

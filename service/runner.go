@@ -13,9 +13,9 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// unit is one cluster in the service, with one configuration after the other.
-type unit struct {
-	s       *service
+// A clusterRunner runs the jobs and the watcher of one cluster, with one configuration after the other.
+type clusterRunner struct {
+	service *service
 	name    string
 	stop    chan struct{} // closed when no more runs must begin
 	listNow chan struct{} // asks for the stores to be listed
@@ -31,7 +31,7 @@ type unit struct {
 	mu      sync.Mutex
 	cluster clusterJobs
 	changed chan struct{} // closed when cluster changes
-	state   state
+	state   runnerState
 	started map[Kind]time.Time // the last attempt of each kind
 	seen    Observation        // the newest
 	outages []Outage           // of the last days, as this replica saw them
@@ -48,179 +48,180 @@ type unit struct {
 	active int // number of the current term, or 0
 }
 
-func newUnit(s *service, c clusterJobs) *unit {
-	return &unit{s: s, name: c.Name, stop: make(chan struct{}), cluster: c, changed: make(chan struct{}),
+func newClusterRunner(s *service, c clusterJobs) *clusterRunner {
+	return &clusterRunner{service: s, name: c.Name, stop: make(chan struct{}), cluster: c, changed: make(chan struct{}),
 		started: map[Kind]time.Time{}, listNow: make(chan struct{}, 1), observeNow: make(chan chan struct{}),
-		state: state{Cluster: c.Name, Role: Follower, Next: map[Kind]time.Time{}}}
+		state: runnerState{Cluster: c.Name, Role: Follower, Next: map[Kind]time.Time{}}}
 }
 
-func (u *unit) configuration() (clusterJobs, <-chan struct{}) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.cluster, u.changed
+func (cr *clusterRunner) configuration() (clusterJobs, <-chan struct{}) {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	return cr.cluster, cr.changed
 }
 
 // replace sets the configuration. If it is the same, replace does nothing.
-func (u *unit) replace(c clusterJobs) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.cluster.Settings == c.Settings {
+func (cr *clusterRunner) replace(c clusterJobs) {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	if cr.cluster.Settings == c.Settings {
 		return
 	}
-	u.s.o.Log.Info("the new settings from the configuration file are in use", "cluster", u.name)
-	u.cluster = c
-	close(u.changed)
-	u.changed = make(chan struct{})
+	cr.service.options.Log.Info("the new settings from the configuration file are in use", "cluster", cr.name)
+	cr.cluster = c
+	close(cr.changed)
+	cr.changed = make(chan struct{})
 }
 
 // remove retires the unit because the configuration no longer has the cluster.
-func (u *unit) remove() {
-	u.mu.Lock()
-	u.removed = true
-	u.mu.Unlock()
-	u.retire()
+func (cr *clusterRunner) remove() {
+	cr.mu.Lock()
+	cr.removed = true
+	cr.mu.Unlock()
+	cr.retire()
 }
 
 // retire prevents further runs. Current runs continue.
-func (u *unit) retire() {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if !u.retired {
-		u.retired = true
-		close(u.stop)
+func (cr *clusterRunner) retire() {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	if !cr.retired {
+		cr.retired = true
+		close(cr.stop)
 	}
 }
 
 // run works for the cluster until ctx ends, or until the unit is retired and its runs have ended.
-func (u *unit) run(ctx context.Context, cancel context.CancelCauseFunc) {
-	u.update(func(*state) {})
+func (cr *clusterRunner) run(ctx context.Context, cancel context.CancelCauseFunc) {
+	cr.update(func(*runnerState) {})
 	var ending sync.WaitGroup
 	ending.Go(func() {
 		select {
 		case <-ctx.Done():
 			return
-		case <-u.stop:
+		case <-cr.stop:
 		}
-		u.running.Wait() // no run begins after stop is closed
+		cr.running.Wait() // no run begins after stop is closed
 		cancel(nil)
 	})
-	if u.s.o.Elector == nil {
-		u.runTerm(ctx, schedules.Term{})
+	if cr.service.options.Elector == nil {
+		cr.runTerm(ctx, schedules.Term{})
 	} else {
-		u.s.o.Elector.Follow(ctx, u.name, u.runTerm)
+		cr.service.options.Elector.Follow(ctx, cr.name, cr.runTerm)
 	}
 	cancel(nil)
 	ending.Wait()
-	u.update(func(s *state) { s.Role = "" })
+	cr.update(func(s *runnerState) { s.Role = "" })
 }
 
 // runTerm works for the cluster during one term, with one configuration after the other. It begins no more runs when
 // ctx ends, another replica takes over, or the unit is retired. It returns when all runs have ended.
-func (u *unit) runTerm(ctx context.Context, term schedules.Term) {
-	if !u.countTerm() {
+func (cr *clusterRunner) runTerm(ctx context.Context, term schedules.Term) {
+	if !cr.countTerm() {
 		return
 	}
-	defer u.running.Done()
-	number := u.beginTerm(term)
-	defer u.endTerm(number)
+	defer cr.running.Done()
+	number := cr.beginTerm(term)
+	defer cr.endTerm(number)
 	var generations sync.WaitGroup
 	defer generations.Wait()
 	over := false
 	for !over {
-		cluster, changed := u.configuration()
+		cluster, changed := cr.configuration()
 		stop := make(chan struct{})
-		generations.Go(func() { u.runGeneration(ctx, stop, cluster, term.Orphan, number) })
+		generations.Go(func() { cr.runGeneration(ctx, stop, cluster, term.Orphan, number) })
 		select {
 		case <-changed:
 		case <-term.Yield:
 			over = true
-		case <-u.stop:
+		case <-cr.stop:
 			over = true
 		case <-ctx.Done():
 			over = true
 		}
 		close(stop)
 	}
-	u.endTerm(number) // another replica may work now, although runs are still ending
+	cr.endTerm(number) // another replica may work now, although runs are still ending
 }
 
 // countTerm counts a term. It returns false if the unit is retired.
-func (u *unit) countTerm() bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.retired {
+func (cr *clusterRunner) countTerm() bool {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	if cr.retired {
 		return false
 	}
-	u.running.Add(1)
+	cr.running.Add(1)
 	return true
 }
 
-func (u *unit) beginTerm(term schedules.Term) (number int) {
+func (cr *clusterRunner) beginTerm(term schedules.Term) (number int) {
 	role := Leader
 	if term.Orphan {
 		role = Orphan
 	}
-	u.terms.Lock()
-	defer u.terms.Unlock()
-	u.begun++
-	u.active = u.begun
-	u.update(func(s *state) { s.Role = role })
-	u.s.o.Log.Debug("working for the cluster", "cluster", u.name, "role", string(role))
-	return u.active
+	cr.terms.Lock()
+	defer cr.terms.Unlock()
+	cr.begun++
+	cr.active = cr.begun
+	cr.update(func(s *runnerState) { s.Role = role })
+	cr.service.options.Log.Debug("working for the cluster", "cluster", cr.name, "role", string(role))
+	return cr.active
 }
 
 // duringTerm calls report unless the term has ended. Term 0 means the current one.
-func (u *unit) duringTerm(term int, report func()) {
-	u.terms.RLock()
-	defer u.terms.RUnlock()
-	if u.active != 0 && (term == 0 || term == u.active) {
+func (cr *clusterRunner) duringTerm(term int, report func()) {
+	cr.terms.RLock()
+	defer cr.terms.RUnlock()
+	if cr.active != 0 && (term == 0 || term == cr.active) {
 		report()
 	}
 }
 
 // endTerm ends a term, if no newer one has begun.
-func (u *unit) endTerm(number int) {
-	u.terms.Lock()
-	defer u.terms.Unlock()
-	if u.active != number {
+func (cr *clusterRunner) endTerm(number int) {
+	cr.terms.Lock()
+	defer cr.terms.Unlock()
+	if cr.active != number {
 		return
 	}
-	u.active = 0
-	u.setObservation(Observation{})
-	u.mu.Lock()
-	removed := u.removed
-	u.mu.Unlock()
-	u.s.reportStores(u.name, nil)
+	cr.active = 0
+	cr.setObservation(Observation{})
+	cr.mu.Lock()
+	removed := cr.removed
+	cr.mu.Unlock()
+	cr.service.reportStores(cr.name, nil)
 	if removed {
-		u.s.reportRemoved(u.name)
+		cr.service.reportRemoved(cr.name)
 	}
-	u.s.problems.forget(u.name)
-	u.update(func(s *state) { *s = state{Cluster: u.name, Role: Follower, Next: map[Kind]time.Time{}} })
+	cr.service.problems.forget(cr.name)
+	cr.update(func(s *runnerState) { *s = runnerState{Cluster: cr.name, Role: Follower, Next: map[Kind]time.Time{}} })
 }
 
 // update changes the state and reports it.
-func (u *unit) update(change func(*state)) {
-	u.reporting.Lock()
-	defer u.reporting.Unlock()
-	u.mu.Lock()
-	change(&u.state)
-	state := u.state
+func (cr *clusterRunner) update(change func(*runnerState)) {
+	cr.reporting.Lock()
+	defer cr.reporting.Unlock()
+	cr.mu.Lock()
+	change(&cr.state)
+	state := cr.state
 	state.Next = maps.Clone(state.Next)
-	u.mu.Unlock()
-	u.s.events().StateChanged(state)
+	cr.mu.Unlock()
+	cr.service.events().StateChanged(state)
 }
 
-func (u *unit) current() state {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	state := u.state
+func (cr *clusterRunner) current() runnerState {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	state := cr.state
 	state.Next = maps.Clone(state.Next)
 	return state
 }
 
 // runGeneration follows the schedules of one configuration and watches the cluster. It begins no more runs when stop is
 // closed or ctx ends, and returns when its runs have ended.
-func (u *unit) runGeneration(ctx context.Context, stop <-chan struct{}, c clusterJobs, orphan bool, term int) {
+func (cr *clusterRunner) runGeneration(ctx context.Context, stop <-chan struct{}, c clusterJobs, orphan bool, term int,
+) {
 	triggers := map[Kind]chan struct{}{}
 	for kind := range c.Jobs {
 		triggers[kind] = make(chan struct{}, 1)
@@ -243,17 +244,17 @@ func (u *unit) runGeneration(ctx context.Context, stop <-chan struct{}, c cluste
 		if kind == KindSnapshot && c.Capture != nil {
 			job.Work = afterWatch(watchTried, job.Work)
 		}
-		jobs = append(jobs, u.job(c, kind, job, orphan, term, triggers))
+		jobs = append(jobs, cr.job(c, kind, job, orphan, term, triggers))
 	}
-	u.duringTerm(term, func() {
-		u.s.problems.set(c.Name, "configuration", missing...)
-		u.update(func(s *state) { s.Next = map[Kind]time.Time{} })
+	cr.duringTerm(term, func() {
+		cr.service.problems.set(c.Name, "configuration", missing...)
+		cr.update(func(s *runnerState) { s.Next = map[Kind]time.Time{} })
 	})
 	var group sync.WaitGroup
-	group.Go(func() { u.watch(ctx, stop, c, term) })
-	group.Go(func() { u.watchBackups(ctx, stop, c, term) })
-	group.Go(func() { u.capture(ctx, stop, c, term, watchTried) })
-	scheduler := schedules.Scheduler{Gate: u.s.gate, Log: u.s.o.Log, Now: u.s.o.Now}
+	group.Go(func() { cr.watch(ctx, stop, c, term) })
+	group.Go(func() { cr.watchBackups(ctx, stop, c, term) })
+	group.Go(func() { cr.capture(ctx, stop, c, term, watchTried) })
+	scheduler := schedules.Scheduler{Gate: cr.service.gate, Log: cr.service.options.Log, Now: cr.service.options.Now}
 	scheduler.Run(ctx, stop, jobs)
 	group.Wait()
 }

@@ -28,7 +28,7 @@ const pageRefresh = 30 * time.Second
 func (a api) page(w http.ResponseWriter, _ *http.Request) {
 	page, err := a.status().Page()
 	if err != nil {
-		a.Service.o.Log.Error("cannot create the page", "error", err)
+		a.Service.options.Log.Error("cannot create the page", "error", err)
 		writeError(w, http.StatusInternalServerError, "cannot create the page",
 			"see the log of the service; /api/v1/clusters has the same data")
 		return
@@ -362,19 +362,19 @@ func (c card) state() (text, class string) {
 }
 
 // Picture returns what happened in the last days.
-func (c card) Picture(now time.Time) []mark { return c.History.picture(c.Outages, c.RPO, now) }
+func (c card) Picture(now time.Time) []historyBar { return c.History.picture(c.Outages, c.RPO, now) }
 
 // Due returns the next runs, the first one first.
-func (c card) Due() []due {
-	var all []due
+func (c card) Due() []dueRun {
+	var all []dueRun
 	for kind, at := range c.Next {
-		all = append(all, due{kind, at})
+		all = append(all, dueRun{kind, at})
 	}
-	slices.SortFunc(all, func(a, b due) int { return a.Time.Compare(b.Time) })
+	slices.SortFunc(all, func(a, b dueRun) int { return a.Time.Compare(b.Time) })
 	return all
 }
 
-type due struct {
+type dueRun struct {
 	Kind Kind
 	Time time.Time
 }
