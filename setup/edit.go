@@ -75,7 +75,7 @@ func backUpConfig(ctx context.Context, c *cluster.Cluster) ConfigBackup {
 	repo, err := c.Repository(ctx)
 	var taken backup.Result
 	if err == nil {
-		taken, err = c.WithPods().Take(ctx, repo, cluster.TakeFlags{Held: true}, c.Reporter())
+		taken, err = c.WithPods().Take(ctx, repo, cluster.BackupRequest{Held: true}, c.Reporter())
 	}
 	c.Reporter().Close()
 	if err != nil {

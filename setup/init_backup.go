@@ -111,7 +111,7 @@ func (r *initRun) takeFirstBackup(ctx context.Context) (b FirstBackup, err error
 	}
 
 	defer c.Reporter().Close()
-	b.Result, err = c.Take(ctx, repo, cluster.TakeFlags{}, c.Reporter())
+	b.Result, err = c.Take(ctx, repo, cluster.BackupRequest{}, c.Reporter())
 	return b, err
 }
 
