@@ -115,12 +115,12 @@ func demoProduct(ctx context.Context, env *wiring.Env, configFile string) (p dem
 		return p, errors.New(strings.TrimSpace(problems[0].What + "\n  " + problems[0].Advice))
 	}
 
-	t, err := env.TargetIn(cfg, "demo")
+	c, err := env.Open(cfg, "demo")
 	if err != nil {
 		return p, err
 	}
 	p.Healthy = func(ctx context.Context) error {
-		client, err := t.Dial()
+		client, err := c.Dial()
 		if err != nil {
 			return err
 		}
@@ -133,20 +133,20 @@ func demoProduct(ctx context.Context, env *wiring.Env, configFile string) (p dem
 		return nil
 	}
 	p.Backup = func(ctx context.Context) (backup.Result, error) {
-		defer t.Reporter.Close()
-		repo, err := t.Repository(ctx)
+		defer c.Reporter().Close()
+		repo, err := c.Repository(ctx)
 		if err != nil {
 			return backup.Result{}, err
 		}
-		return t.Take(ctx, repo, cluster.TakeFlags{Prove: true, Held: true}, t.Reporter)
+		return c.Take(ctx, repo, cluster.BackupRequest{Prove: true, Held: true}, c.Reporter())
 	}
-	captured, err := t.Repository(ctx)
+	captured, err := c.Repository(ctx)
 	if err != nil {
 		return p, err
 	}
 	p.Capture = func(ctx context.Context, needsBackup func(), stored func(time.Time)) {
 		capture.Run(ctx, capture.Options{
-			Interval: time.Duration(t.Settings.Capture), Connect: t.Dial, Repository: captured,
+			Interval: time.Duration(c.Settings.Capture), Connect: c.Dial, Repository: captured,
 			Queue: captured.Changes().Queue,
 			Backup: func(context.Context) bool {
 				needsBackup()
@@ -159,9 +159,9 @@ func demoProduct(ctx context.Context, env *wiring.Env, configFile string) (p dem
 		})
 	}
 	p.Restore = func(ctx context.Context) (restore.Report, error) {
-		return restorecmd.RunDemoRestore(ctx, t.App, t.Cluster)
+		return restorecmd.RunDemoRestore(ctx, env.App, c)
 	}
-	history := t.Clone() // the history commands load the configuration themselves
+	history := env.Clone() // the history commands load the configuration themselves
 	history.ConfigFile = configFile
 	p.Log = func(ctx context.Context, prefix string) error {
 		history.Args = []string{"-c", configFile, "log", "demo", prefix, "--prefix"} // for its advice
