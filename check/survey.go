@@ -21,8 +21,8 @@ const (
 	// electionTimeout is how long members that run without a leader may be electing one. It is longer than etcd's
 	// election timeout, 1 s unless configured.
 	electionTimeout = 5 * time.Second
-	// HostPatience limits the wait for the members' own hosts, which may be unreachable.
-	HostPatience = 40 * time.Second
+	// HostsTimeout limits the wait for the members' own hosts, which may be unreachable.
+	HostsTimeout = 40 * time.Second
 	// repairHostsTimeout replaces it with [Target].Repair. It leaves time for an election after a host has used its part.
 	repairHostsTimeout = 3 * time.Minute
 )
@@ -111,7 +111,7 @@ func (t Target) surveyHosts(ctx context.Context, r *Result, endpoints []string) 
 		r.Survey.Hosts.Hosts = diagnosis.Hosts{Access: diagnosis.NoMembers, Distribution: t.Distribution}
 		return
 	}
-	limit := HostPatience
+	limit := HostsTimeout
 	if t.Repair != nil {
 		limit = repairHostsTimeout
 	}

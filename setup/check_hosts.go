@@ -14,7 +14,7 @@ import (
 
 // probeHosts logs in to every machine that members live on, and inspects the members there.
 func (c clusterProbe) probeHosts(ctx context.Context) (problems []config.Problem) {
-	ctx, cancel := timeout.Limit(ctx, check.HostPatience, nil)
+	ctx, cancel := timeout.Limit(ctx, check.HostsTimeout, nil)
 	defer cancel()
 	members := map[config.Host][]int{}
 	for i, m := range c.settings.Members {

@@ -119,7 +119,7 @@ func (w drillWriter) readiness() {
 		return p.Subject != diagnosis.SubjectData && p.State == diagnosis.ReadinessFailed
 	})
 	if repeatsCause := isUnread && !failsElsewhere; !repeatsCause || env.IsDetailed() {
-		wiring.PrintReadiness(env.Bridge(w.cluster), r, false)
+		env.PrintReadiness(w.cluster, r, false)
 	}
 }
 

@@ -133,7 +133,7 @@ func (t readinessTerminal) ShowReadiness(c *cluster.Cluster, r *diagnosis.Readin
 		return
 	}
 	message.SafeLinef(t.Prose(t.Out), "%s: %s", c.Settings.Name, r.Verdict())
-	wiring.PrintReadiness(t.Bridge(c), r, t.showsAll)
+	t.PrintReadiness(c, r, t.showsAll)
 }
 
 // isBrief reports whether a command leaves out what needs no action, because it is a step of a repair.

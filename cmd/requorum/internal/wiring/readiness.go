@@ -1,19 +1,18 @@
 package wiring
 
 import (
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/message"
 )
 
 // PrintReadiness prints what has failed or needs attention. With isWhole or -v, it prints all parts.
-func PrintReadiness(t *Target, r *diagnosis.Readiness, isWhole bool) {
-	if !isWhole && !t.IsDetailed() {
+func (env *Env) PrintReadiness(c *cluster.Cluster, r *diagnosis.Readiness, isWhole bool) {
+	if !isWhole && !env.IsDetailed() {
 		r = r.Remarks()
 	}
-	r.Write(t.Prose(t.Out), t.CompleteAdvice, t.Shorten)
-}
 
-// CompleteAdvice returns a suggested command that also works in another directory. It is an [message.Call].
-func (t *Target) CompleteAdvice(c message.Command) message.Command {
-	return t.WithSource(c.Through(t.AdviceProgram()))
+	// A suggested command must also work in another directory.
+	complete := func(advice message.Command) message.Command { return env.WithSource(advice.Through(c.AdviceProgram())) }
+	r.Write(env.Prose(env.Out), complete, env.Shorten)
 }
