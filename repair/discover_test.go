@@ -21,7 +21,7 @@ func TestSearchWithoutEtcdOffersEachWayOut(t *testing.T) {
 	for _, c := range offered.Offer.Choices {
 		got = append(got, c.Command.String())
 	}
-	want := []string{"--data-dir DIR", "requorum restore --store URL --data-dir DIR", ""} // two repeat the call
+	want := []string{"--data-dir DIR", "requorum restore --store URL --data-dir DIR", "the same command"}
 	if !slices.Equal(got, want) {
 		t.Errorf("offered %q, want %q", got, want)
 	}

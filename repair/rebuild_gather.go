@@ -16,8 +16,8 @@ import (
 	"github.com/requorum/requorum/restore/hostapi"
 )
 
-// portPatience is how long a port may be silent.
-const portPatience = 5 * time.Second
+// portTimeout is how long a port may take to accept a connection.
+const portTimeout = 5 * time.Second
 
 // A Dialer connects to a host and port.
 type Dialer func(ctx context.Context, address string) (net.Conn, error)
@@ -29,7 +29,7 @@ func (dial Dialer) Answers(ctx context.Context, raw string) bool {
 		return false
 	}
 
-	ctx, cancel := timeout.Limit(ctx, portPatience, nil)
+	ctx, cancel := timeout.Limit(ctx, portTimeout, nil)
 	defer cancel()
 	conn, err := dial(ctx, u.Host)
 	if err != nil {

@@ -41,8 +41,8 @@ func FindUninstalled(ctx context.Context, machines []hostapi.Placed) (uninstalle
 	return uninstalled, nil
 }
 
-// nodePatience is how long Kubernetes may take to notice that a restored Node has no kubelet.
-const nodePatience = 5 * time.Minute
+// nodeTimeout is how long Kubernetes may take to notice that a restored Node has no kubelet.
+const nodeTimeout = 5 * time.Minute
 
 // AwaitNotReady waits until the Nodes of machines are not Ready, because kubeadm join refuses their names until then.
 // readNodes returns all stored Nodes.
@@ -58,7 +58,7 @@ func AwaitNotReady(ctx context.Context, machines []hostapi.Placed,
 	}
 	isAwaited := func(address string) bool { return slices.Contains(addresses, address) }
 
-	for deadline := time.Now().Add(nodePatience); ; {
+	for deadline := time.Now().Add(nodeTimeout); ; {
 		nodes, err := readNodes(ctx)
 		if err != nil {
 			return err
@@ -72,7 +72,7 @@ func AwaitNotReady(ctx context.Context, machines []hostapi.Placed,
 		}
 		if time.Now().After(deadline) {
 			return fmt.Errorf("%s is still Ready after %s: see whether the controller manager runs", nodes[ready].Key,
-				nodePatience)
+				nodeTimeout)
 		}
 
 		if err := timeout.Sleep(ctx, time.Second); err != nil {

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// joinPatience is how long a started member may take to appear, and to find a leader.
-	joinPatience = 15 * time.Second
-	// loadPatience is how long it may take to read its data.
-	loadPatience = 2 * time.Minute
+	// joinTimeout is how long a started member may take to appear, and to find a leader.
+	joinTimeout = 15 * time.Second
+	// loadTimeout is how long it may take to read its data.
+	loadTimeout = 2 * time.Minute
 	startPoll    = 200 * time.Millisecond
 )
 
@@ -111,8 +111,8 @@ func watchStarts(ctx context.Context, members []hostapi.Placed) {
 		}
 		wg.Wait()
 		waited := time.Since(begun)
-		isLoading := slices.Contains(found, loading) && waited < loadPatience
-		isJoining := slices.Contains(found, joining) && !slices.Contains(found, ended) && waited < joinPatience
+		isLoading := slices.Contains(found, loading) && waited < loadTimeout
+		isJoining := slices.Contains(found, joining) && !slices.Contains(found, ended) && waited < joinTimeout
 		if !isLoading && !isJoining || timeout.Sleep(ctx, startPoll) != nil {
 			return
 		}
