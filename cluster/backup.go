@@ -30,9 +30,6 @@ type BackupRequest struct {
 	Moments func(clusterID string) catalog.Moments // as [backup.TakeOptions.Moments]
 }
 
-// TakeFlags is the former name of [BackupRequest].
-type TakeFlags = BackupRequest
-
 // Backup takes a backup that the operator has asked for, and waits for a busy store. If the result has an ID, the
 // backup exists, also with an error.
 func (c *Cluster) Backup(ctx context.Context, r BackupRequest) (backup.Result, error) {

@@ -193,7 +193,7 @@ func (c *Cluster) liveOptions(ctx context.Context, request DrillRequest) (drills
 		Common: common, Restorer: r, Probes: c.Settings.Probes(),
 		Backup: func(ctx context.Context, progress restore.Progress) (catalog.Manifest, []string, error) {
 			var stages backup.Progress = progress
-			result, err := c.Take(ctx, repo, TakeFlags{Prove: true}, stages)
+			result, err := c.Take(ctx, repo, BackupRequest{Prove: true}, stages)
 			return result.Manifest, result.Stores, err
 		},
 	}, nil

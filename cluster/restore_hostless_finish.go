@@ -123,7 +123,7 @@ func (r Recording) apply(c *Cluster, o *datadir.Options, endpoints []string) {
 		cl.Endpoints = append(cl.Endpoints, config.URL(e))
 	}
 	o.Backup = func(ctx context.Context, run string) (string, error) {
-		result, err := own.Take(ctx, r.Repository, TakeFlags{run: run}, c.Reporter())
+		result, err := own.Take(ctx, r.Repository, BackupRequest{run: run}, c.Reporter())
 		return result.ID, err
 	}
 }

@@ -135,7 +135,7 @@ func (c *Cluster) RestoreOptions(ctx context.Context, f RestoreRequest) (o resto
 			CommonName: CommonName(conn.TLS)},
 		Predict: dbfile.PredictHash, Replay: embedded.Replay,
 		Backup: func(ctx context.Context, run string) (string, error) {
-			result, err := c.Take(ctx, repo, TakeFlags{run: run}, c.Reporter())
+			result, err := c.Take(ctx, repo, BackupRequest{run: run}, c.Reporter())
 			return result.ID, err
 		},
 

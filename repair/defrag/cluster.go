@@ -103,7 +103,7 @@ func newOptions(c *cluster.Cluster, client *etcd.Client, repo *repository.Reposi
 		Cluster: c.Settings.Name, Client: client, Quota: int64(c.Settings.Thresholds.Quota), Log: c.Log(),
 		FreeBytes: func(ctx context.Context, name string) (int64, error) { return freeBytes(ctx, c, name) },
 		Backup: func(ctx context.Context) (catalog.Manifest, []string, error) {
-			result, err := c.Take(ctx, repo, cluster.TakeFlags{Prove: true, Held: true}, stages)
+			result, err := c.Take(ctx, repo, cluster.BackupRequest{Prove: true, Held: true}, stages)
 			if errors.Is(err, backup.ErrPartial) { // one store is enough
 				c.Log().Warn(err.Error())
 				err = nil

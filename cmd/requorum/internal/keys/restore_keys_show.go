@@ -40,8 +40,11 @@ func (t keysTerminal) ShowProposal(p *undelete.KeysProposal) error {
 		t.noteUnknown(p, name)
 	}
 	t.offerLongerSearch(plan)
-	if p.Action == undelete.NothingToWrite {
+	switch p.Action {
+	case undelete.NothingToWrite:
 		t.noteNothing(plan)
+	case undelete.ShowOnly:
+		t.PrintNote("would write %s", catalog.Count(len(writes), "key"))
 	}
 	return nil
 }
