@@ -36,7 +36,7 @@ func (c *Cluster) AddOtherClusters(ctx context.Context, err error) error {
 	}
 
 	choices := others.correctCall(c)
-	if len(choices) == 0 && !c.IsByFlags() { // no other command would get --store
+	if len(choices) == 0 && !c.offersInheritStore() {
 		choices = append(choices, message.After("correct --store, or the name of the cluster"))
 	}
 	if len(choices) == 0 && len(others.paths) > 0 {
@@ -46,6 +46,12 @@ func (c *Cluster) AddOtherClusters(ctx context.Context, err error) error {
 		return err
 	}
 	return &message.Error{Err: err, Offer: message.Of(choices...)}
+}
+
+// offersInheritStore reports whether the commands that are offered get the --store of this call.
+func (c *Cluster) offersInheritStore() bool {
+	list := c.Session.CommandLine.Complete(message.Run("list").Command)
+	return slices.ContainsFunc(list.Flags, func(f message.Flag) bool { return f.Name == "--store" })
 }
 
 // AdviseOtherClusters returns which clusters have backups in the stores that flags name. It returns "" if this cluster
