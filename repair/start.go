@@ -21,7 +21,7 @@ const (
 	joinTimeout = 15 * time.Second
 	// loadTimeout is how long it may take to read its data.
 	loadTimeout = 2 * time.Minute
-	startPoll    = 200 * time.Millisecond
+	startPoll   = 200 * time.Millisecond
 )
 
 // Start starts the named members as [etcd.StartInTurn] does, the one with the best raft log first, and watches them

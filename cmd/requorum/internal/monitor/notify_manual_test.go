@@ -47,7 +47,8 @@ func configureExample(t *testing.T, heading string, mock http.HandlerFunc) *wiri
 			t.Fatal(err)
 		}
 	}
-	return &wiring.Env{App: &cli.App{Out: io.Discard, Err: io.Discard, ConfigFile: filepath.Join(dir, "requorum.yaml")}}
+	a := &cli.App{Out: io.Discard, Err: io.Discard, ConfigFile: filepath.Join(dir, "requorum.yaml")}
+	return wiring.NewEnv(a, wiring.Build{})
 }
 
 // startNotifier runs the notifier of the service, without its wait for further problems.

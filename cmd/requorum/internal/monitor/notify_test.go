@@ -83,7 +83,7 @@ func TestNotifyTest(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := startReceivers(t)
 			a, out := notifying(t, r, c.paths...)
-			if code := cli.ExitCode(testReceivers(t.Context(), &wiring.Env{App: a}), 0); code != c.code {
+			if code := cli.ExitCode(testReceivers(t.Context(), wiring.NewEnv(a, wiring.Build{})), 0); code != c.code {
 				t.Errorf("exit code %d, want %d", code, c.code)
 			}
 			var results []service.ProbedReceiver
@@ -106,7 +106,7 @@ func TestNotifyTest(t *testing.T) {
 func TestNotifyTestShowsResponses(t *testing.T) {
 	a, out := notifying(t, startReceivers(t), "/works", "/chat")
 	a.Output = "text"
-	if code := cli.ExitCode(testReceivers(t.Context(), &wiring.Env{App: a}), 0); code != exitcode.Partly {
+	if code := cli.ExitCode(testReceivers(t.Context(), wiring.NewEnv(a, wiring.Build{})), 0); code != exitcode.Partly {
 		t.Errorf("exit code %d", code)
 	}
 	for _, want := range []string{"accepted the message: 200 OK: queued", "FAILED", `"error":"no such hook"`} {
