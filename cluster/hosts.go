@@ -118,17 +118,10 @@ func (s *Session) PrepareHostsWith(cfg *config.Config, o ssh.Options, reporter *
 	if s.SSH != nil {
 		return nil
 	}
-	if l := s.lender; l != nil && l.Session.SSH != nil {
-		s.SSH = l.Session.SSH
-		l.Session.transfers.reporter.Store(reporter)
-		return nil
-	}
 	if err := cfg.Require("ssh"); err != nil {
 		return err
 	}
-	s.transfers = new(transfers)
-	s.transfers.reporter.Store(reporter)
-	o.Progress = s.transfers
+	o.Progress = reporter // nil shows nothing
 	var err error
 	if s.SSH, err = ssh.New(o); err != nil {
 		return message.Usage("ssh: %v", err)
@@ -163,9 +156,6 @@ type tunnels struct {
 
 // Tunnel returns the tunnel for the target's configuration. It opens no connection.
 func (c *Cluster) Tunnel() *ssh.Tunnel {
-	if c.Session.lender != nil {
-		return c.Session.lender.Tunnel()
-	}
 	ts := c.Session.tunnels
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -194,21 +184,22 @@ func (s *Session) Close() {
 	}
 	s.hanging.Close()
 	s.tunnels.close()
+	s.removeHelperPods()
+	s.LogOut()
+}
+
+func (s *Session) removeHelperPods() {
 	if err := s.tunnels.pods.close(); err != nil {
 		s.Operator.Log().Warn("remove the helper pods", "error", err)
 	}
-	s.LogOut()
 }
 
 // LogOut ends the SSH logins, and keeps the tunnels.
 func (s *Session) LogOut() {
-	if s.SSH == nil {
-		return
-	}
-	if l := s.lender; l != nil && l.Session.SSH == s.SSH {
-		l.Session.transfers.reporter.Store(l.Reporter())
-	} else if err := s.SSH.Close(); err != nil {
-		s.Operator.Log().Warn("leave the hosts", "error", err)
+	if s.SSH != nil && s.SSH != s.sharedSSH {
+		if err := s.SSH.Close(); err != nil {
+			s.Operator.Log().Warn("leave the hosts", "error", err)
+		}
 	}
 	s.SSH = nil
 }

@@ -35,7 +35,7 @@ func (c *Cluster) Restore(ctx context.Context, r RestoreRequest, op RestoreOpera
 	if err := r.ValidatePoint(); err != nil {
 		return result, err
 	}
-	r.At, r.ChecksLaterWrites = r.point(), true
+	r.At, r.checksLaterWrites = r.point(), true
 
 	ctx, end := WaitOnce(ctx)
 	defer end()
@@ -60,7 +60,7 @@ func (c *Cluster) Restore(ctx context.Context, r RestoreRequest, op RestoreOpera
 func (c *Cluster) Rollback(ctx context.Context, r RollbackRequest, op RestoreOperator) (result RunResult, err error) {
 	ctx, end := WaitOnce(ctx)
 	defer end()
-	run, err := c.prepareRestore(ctx, r.RestoreRequest, op)
+	run, err := c.prepareRestore(ctx, RestoreRequest{RebuildRequest: r.RebuildRequest}, op)
 	if err != nil {
 		return result, err
 	}
@@ -95,11 +95,8 @@ func (c *Cluster) ReplaceMember(ctx context.Context, r ReplaceRequest, op Restor
 
 	ctx, end := WaitOnce(ctx)
 	defer end()
-	c.SayAsking()
-	c.AskAhead(ctx)
-	common := r.RestoreRequest
-	common.ReplaceHealthy = "" // of a restore it is the cluster's name
-	run, err := c.prepareRun(ctx, common, op)
+	c.beginAsking(ctx, r.RunRequest)
+	run, err := c.prepareRun(ctx, RestoreRequest{RunRequest: r.RunRequest}, op)
 	if err != nil {
 		return result, err
 	}
@@ -127,10 +124,17 @@ func (c *Cluster) prepareRestore(ctx context.Context, r RestoreRequest, op Resto
 		return nil, err
 	}
 
-	target.SayAsking()
-	target.AskAhead(ctx)
+	target.beginAsking(ctx, r.RunRequest)
 	if err := target.applyGone(ctx, &r); err != nil {
 		return nil, err
 	}
 	return target.prepareRun(ctx, r, op)
+}
+
+// beginAsking announces and begins the wait for the machines, the agents and the stores, unless a repair has done so.
+func (c *Cluster) beginAsking(ctx context.Context, r RunRequest) {
+	if !r.ByRepair {
+		c.SayAsking()
+		c.AskAhead(ctx)
+	}
 }

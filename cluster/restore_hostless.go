@@ -67,7 +67,7 @@ func (c *Cluster) RestoreDataDir(ctx context.Context, r DataDirRequest, op DataD
 	ctx, end := WaitOnce(ctx)
 	defer end()
 	c.UseConfiguredQueue(ctx)
-	r.At, r.ChecksLaterWrites = r.point(), true
+	r.At, r.checksLaterWrites = r.point(), true
 	o, err := c.hostlessOptions(ctx, r.RestoreRequest, op)
 	if err != nil {
 		return datadir.Result{}, err

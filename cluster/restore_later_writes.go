@@ -18,7 +18,7 @@ import (
 // those in a queue that this user cannot read.
 
 // refuseLaterWrites is [restore.Review.CheckPlan]. A user who has typed the revision has chosen it.
-func (c *Cluster) refuseLaterWrites(ctx context.Context, plan restore.Plan) error {
+func (c *Cluster) refuseLaterWrites(ctx context.Context, plan restore.Plan, r RunRequest) error {
 	place, err := c.OpenPlace(ctx)
 	if err != nil {
 		return err
@@ -35,7 +35,7 @@ func (c *Cluster) refuseLaterWrites(ctx context.Context, plan restore.Plan) erro
 	if err != nil {
 		c.Session.Operator.Warn(progress.FailureNotef("%v", err).InOneLine())
 	}
-	if later == nil || later.NamesRevision && c.Session.lender == nil {
+	if later == nil || later.NamesRevision && !r.ByRepair {
 		return nil
 	}
 
@@ -61,8 +61,9 @@ func (c *Cluster) warnOfClosedQueue(ctx context.Context, place names.Place, plan
 
 	latest, _ := place.ReadLatest(ctx) // the plan reports a store that fails
 	if latest.ID == plan.Source.ID && latest.IsFromConfiguration() && latest.Host == Hostname() {
-		c.Session.Operator.Warn(progress.FailureNotef("you may not read %s, where the service keeps the writes that it could not store. If "+
-			"the store was unreachable before the outage, restore as root, or those writes are missing.", queue))
+		c.Session.Operator.Warn(progress.FailureNotef("you may not read %s, where the service keeps the writes "+
+			"that it could not store. If the store was unreachable before the outage, restore as root, or those writes "+
+			"are missing.", queue))
 	}
 }
 

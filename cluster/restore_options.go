@@ -71,8 +71,10 @@ func (c *Cluster) restoreRequest(f RestoreRequest) (restore.Request, error) {
 			TakeOver: f.TakeOver,
 		},
 	}
-	if f.ChecksLaterWrites {
-		q.CheckPlan = c.refuseLaterWrites
+	if f.checksLaterWrites {
+		q.CheckPlan = func(ctx context.Context, plan restore.Plan) error {
+			return c.refuseLaterWrites(ctx, plan, f.RunRequest)
+		}
 	}
 	return q, nil
 }
@@ -89,7 +91,7 @@ func (c *Cluster) Restorer(ctx context.Context, f RestoreRequest) (*restore.Rest
 	dbfile.SweepTrials(o.SpoolDir)
 	r, err := restore.New(o)
 	if err == nil && !c.Session.AllowUnsigned { // the diagnosis has left unsigned backups out
-		r.Handover = c.Session.Handover
+		r.Handover = f.Handover
 	}
 	return r, err
 }

@@ -14,52 +14,66 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-// A RestoreRequest has the flags of restore, rollback and replace-member.
-type RestoreRequest struct {
-	Plan bool // only plans, and changes nothing
-	Yes  bool // answers the ordinary question, and no refusal
+// A RunRequest has what all runs that change members take. In these requests, a field without a comment is the flag
+// with its name.
+type RunRequest struct {
+	Plan     bool // only plans, and changes nothing
+	Yes      bool // answers the ordinary question, and no refusal
+	TakeOver string
+	Fenced   []string
 
+	// ByRepair means that a repair has already waited for the machines, and has chosen the state.
+	ByRepair bool
+}
+
+// A RebuildRequest has what a restore and a rollback take, which both give every member another data dir.
+type RebuildRequest struct {
+	RunRequest
+	Without       []string
+	As, Members   string // the name of a new cluster, and the file with its members
+	TargetVersion string
+	ControlPlane  kube.HostFlags
+
+	KeepLeased, DropLeased []string
+	AgentDeadline          time.Duration
+	scopeFlags
+}
+
+// A RestoreRequest names the state to restore, and answers refusals.
+type RestoreRequest struct {
+	RebuildRequest
 	At, Before, From string
 	Resume           bool
-	TakeOver         string
-	Without          []string
-	Fenced, Gone     []string
-	ReplaceHealthy   string
+	Gone             []string
+	ReplaceHealthy   string // the name of the cluster
 	OtherCluster     bool
 	SetPassword      bool
-	ControlPlane     kube.HostFlags
-	DiscardWrites    bool
-	WithoutHold      bool
-	TargetVersion    string
-	KeepLeased       []string
-	DropLeased       []string
-	AgentDeadline    time.Duration
-
-	scopeFlags
 	emptyFlags
 
-	Progress restore.Progress // if it is not the reporter
+	Handover *restore.Handover // has what the diagnosis of a repair has just found; can be nil
+	Progress restore.Progress  // for [Cluster.Restorer], if it is not the reporter
 
-	As, Members string // the new cluster's name and the file with its members
-
-	// ChecksLaterWrites makes the plan look for the writes that later_writes.go is about.
-	ChecksLaterWrites bool
-
-	elsewhere *restore.Elsewhere
+	checksLaterWrites bool // see refuseLaterWrites
+	elsewhere         *restore.Elsewhere
 	// onlyDiagnoses means that nothing is restored, so that agents are left out if their files cannot be used.
 	onlyDiagnoses bool
 }
 
 // A RollbackRequest names the run to undo.
 type RollbackRequest struct {
-	RestoreRequest
-	Run string // empty for the latest one
+	RebuildRequest
+	Run           string // empty for the latest one
+	DiscardWrites bool
+	WithoutHold   bool
 }
 
 // A ReplaceRequest names the member to replace.
 type ReplaceRequest struct {
-	RestoreRequest
-	Member string
+	RunRequest
+	Member         string
+	ReplaceHealthy string // the name of the member
+	OtherCluster   bool
+	Resume         bool
 }
 
 // ValidatePoint returns an error if At and Before name no state. It needs no cluster.

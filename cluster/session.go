@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"os"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/requorum/requorum/backup"
@@ -71,15 +70,12 @@ type Session struct {
 
 	// KnownPaths replaces paths that only this process can use, in the readiness that it stores. It is usually nil.
 	KnownPaths *strings.Replacer
-	// Handover is shared by a repair and its remedies. It is nil for other commands.
-	Handover *restore.Handover
 
 	SSH *ssh.Hosts // that members live on; nil until one is asked for
 
 	hanging    *timeout.Memory // the buckets that have not responded in time
 	tunnels    *tunnels        // through members' machines
-	transfers  *transfers      // of SSH
-	lender     *Cluster        // see Borrow; usually nil
+	sharedSSH  *ssh.Hosts      // the logins that outlive this step; see ForStep
 	stopAsking func()          // see AskAhead; nil before
 }
 
@@ -94,10 +90,6 @@ func (s *Session) For(op Operator) *Session {
 	own.Operator = op
 	return &own
 }
-
-// Borrow lets a remedy use the logins and the tunnel of its repair, which know the machines that are silent. The lender
-// must not use them before Close.
-func (s *Session) Borrow(lender *Cluster) { s.lender, s.Handover = lender, lender.Session.Handover }
 
 // LoadConfig reads a configuration with one of package config's functions, and sweeps its spool. The caller has called
 // [config.UseEnvironment].
@@ -123,16 +115,3 @@ func (s *Session) Sweep(ctx context.Context, dir string) {
 	restore.Sweep(dir, s.Operator.Log())
 	drills.Sweep(ctx, dir, s.Operator.Log())
 }
-
-// transfers shows what is sent to hosts, on the reporter of the command that uses them now. The reporter can be nil.
-type transfers struct {
-	reporter atomic.Pointer[progress.Reporter]
-}
-
-func (tr *transfers) Start(stage string, total int64) { tr.reporter.Load().Start(stage, total) }
-
-func (tr *transfers) Advance(stage string, n int64) { tr.reporter.Load().Advance(stage, n) }
-
-func (tr *transfers) Done(stage, detail string) { tr.reporter.Load().Done(stage, detail) }
-
-func (tr *transfers) Say(format string, args ...any) { tr.reporter.Load().Say(format, args...) }

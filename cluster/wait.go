@@ -20,9 +20,6 @@ func WaitOnce(ctx context.Context) (_ context.Context, end func()) {
 // AskAhead begins to wait for all machines, agents and stores at the same time, in a context of [WaitOnce].
 // Close ends that. Errors are reported by the steps that need the answers.
 func (c *Cluster) AskAhead(ctx context.Context) {
-	if c.Session.lender != nil { // its repair has asked
-		return
-	}
 	ctx, stop := context.WithCancel(ctx)
 	var asking sync.WaitGroup
 	c.Session.stopAsking = func() {
@@ -37,11 +34,8 @@ func (c *Cluster) AskAhead(ctx context.Context) {
 	}
 }
 
-// SayAsking prints what the command waits for first. A remedy prints nothing, because its repair has.
+// SayAsking prints what the command waits for first.
 func (c *Cluster) SayAsking() {
-	if c.Session.lender != nil {
-		return
-	}
 	asked := []string{"etcd"}
 	if c.Restorable() {
 		asked = append(asked, "its hosts")

@@ -7,9 +7,9 @@ import (
 	"github.com/requorum/requorum/internal/kube"
 )
 
-// FindEmptied returns why the etcd of Kubernetes may have started empty, or "". With a configuration, the backups show
+// findEmptied returns why the etcd of Kubernetes may have started empty, or "". With a configuration, the backups show
 // that instead.
-func (r *Run) FindEmptied(ctx context.Context) string {
+func (r *Run) findEmptied(ctx context.Context) string {
 	if r.Discovered == nil || r.Checked.Serving != decide.QuorumYes {
 		return ""
 	}

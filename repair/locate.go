@@ -2,9 +2,10 @@ package repair
 
 import (
 	"context"
+	"time"
 
 	"github.com/requorum/requorum/cluster"
-	"github.com/requorum/requorum/config"
+	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 )
 
@@ -14,9 +15,8 @@ type Opener interface {
 	OpenRequested() (*cluster.Cluster, error)
 	// OpenStored returns the requested cluster in the stores of [Request.Source], without keys or endpoints.
 	OpenStored(ctx context.Context) (*cluster.Cluster, error)
-	// OpenConfigured reads the configuration anew, and returns its cluster with a name. If unwritten is not nil, it
-	// takes the place of the file from now on, also for remedies.
-	OpenConfigured(name string, unwritten *config.Config) (*cluster.Cluster, error)
+	// OpenConfigured reads the configuration anew, and returns its cluster with a name.
+	OpenConfigured(name string) (*cluster.Cluster, error)
 	// Adopt continues the call as if it had named this configuration file and this cluster.
 	Adopt(configFile, name string)
 }
@@ -27,6 +27,9 @@ var errNoSuccessors = message.Usage(
 // Locate finds the cluster of the run: in a configuration that it recovers from the backups, in one that exists, by the
 // flags, or by a search on this machine. The caller must call [Run.Close], also after an error.
 func (r *Run) Locate(ctx context.Context) (err error) {
+	if _, err := history.ParseRef(r.RestoreFrom.At, time.Now()); err != nil { // before anything is written
+		return err
+	}
 	if r.recovered, err = r.findRecovered(ctx); err != nil {
 		return err
 	}

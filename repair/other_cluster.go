@@ -41,8 +41,8 @@ func (r *Run) refuseBesideConfiguration(ctx context.Context) error {
 	return r.refuseLocalEtcd(ctx, "no cluster in "+file+" has these backups of "+r.Cluster.Settings.Name)
 }
 
-// RefuseUnrelated returns an error if the last check has found another cluster at the default endpoint.
-func (r *Run) RefuseUnrelated(ctx context.Context) error {
+// refuseUnrelated returns an error if the last check has found another cluster at the default endpoint.
+func (r *Run) refuseUnrelated(ctx context.Context) error {
 	if !r.Cluster.HasDefaultEndpoint || !r.Checked.IsUnrelated {
 		return nil
 	}

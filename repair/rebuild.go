@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/internal/diagnosis"
@@ -17,7 +16,7 @@ import (
 )
 
 // A Rebuild is the part of a repair that follows a recovered configuration, until the cluster is protected again.
-// [Rebuild.Prepare] comes before the ordinary repair, and [Rebuild.Finish] after it. A note beside the configuration
+// prepare comes before the ordinary repair, and finish after it. A note beside the configuration
 // lets a later run continue.
 type Rebuild struct {
 	Cause       diagnosis.CauseReport // of its steps
@@ -43,9 +42,9 @@ func (b *Rebuild) ChartLacksSigner() bool { return b.note.ChartSigns && b.note.N
 // newMachines is the kind of the cause of a rebuild's steps.
 const newMachines diagnosis.Kind = "new_machines"
 
-// Prepare asks the questions of the rebuild, and then restores the cluster if all machines are new. isDone reports that
+// prepare asks the questions of the rebuild, and then restores the cluster if all machines are new. isDone reports that
 // the call ends after its plan.
-func (b *Rebuild) Prepare(ctx context.Context) (isDone bool, err error) {
+func (b *Rebuild) prepare(ctx context.Context) (isDone bool, err error) {
 	r := b.run
 	b.Cause = diagnosis.CauseReport{Kind: newMachines, What: "the configuration was recovered"}
 	if !r.Cluster.Restorable() || r.Cluster.Settings.StatefulSet != nil {
@@ -67,7 +66,7 @@ func (b *Rebuild) Prepare(ctx context.Context) (isDone bool, err error) {
 	needed := RebuildAnswers{Fenced: b.note.OldMembers, GivenUp: plan.GivenUp}
 	b.showPlan(ctx, plan, facts)
 	if r.Plan {
-		return true, b.take(ctx, plan.Steps[0], plan, needed, Planning)
+		return true, b.take(ctx, plan.Steps[0], plan, needed, planning)
 	}
 	if err := b.askAhead(ctx, plan, needed); err != nil {
 		return false, err
@@ -78,11 +77,11 @@ func (b *Rebuild) Prepare(ctx context.Context) (isDone bool, err error) {
 		return false, err
 	}
 	for _, step := range plan.Steps {
-		mode := Asking
+		m := asking
 		if r.Yes || step != RestoreEtcd || plan.IsRestoreConfirmedAhead {
-			mode = Confirmed
+			m = confirmed
 		}
-		if err := b.take(ctx, step, plan, needed, mode); err != nil {
+		if err := b.take(ctx, step, plan, needed, m); err != nil {
 			return false, err
 		}
 	}
@@ -105,7 +104,7 @@ func (b *Rebuild) askAhead(ctx context.Context, plan RebuildPlan, needed Rebuild
 	}
 
 	if !r.Yes && plan.Steps[0] != RestoreEtcd {
-		if err := r.ConfirmRemedy(ctx); err != nil {
+		if err := r.confirmRemedy(ctx); err != nil {
 			return err
 		}
 	}
@@ -204,38 +203,32 @@ func (b *Rebuild) confirmOldMachines(ctx context.Context, needed RebuildAnswers)
 	}
 
 	if !r.Answers.Cover(needed) {
-		if isTrue, err := r.AskWhether(ctx, needed.Condition()); err != nil || !isTrue {
+		if isTrue, err := r.askWhether(ctx, needed.Condition()); err != nil || !isTrue {
 			return cmp.Or(err, needed.Refusal())
 		}
 	}
 	if !r.Yes && !r.Console.CanAnswer() {
-		return ErrUnconfirmed
+		return errUnconfirmed
 	}
 	return nil
 }
 
 // take takes one step. A restore whose clients are not all proven lets the rebuild continue, if it has ended.
-func (b *Rebuild) take(ctx context.Context, step RebuildStep, plan RebuildPlan, needed RebuildAnswers,
-	mode Mode) error {
-	r, name := b.run, b.run.Cluster.Settings.Name
+func (b *Rebuild) take(ctx context.Context, step RebuildStep, plan RebuildPlan, needed RebuildAnswers, m mode) error {
+	r := b.run
 	if err := r.Console.HungUp(); err != nil {
 		return fmt.Errorf("%w before this step: repeat the command", err)
 	}
 
 	switch step {
 	case WriteFiles:
-		files := FilesRemedy{Cluster: name, Without: r.Gone, Mode: mode}
-		if from := r.RestoreFrom.From; from == "" || strings.HasPrefix(from, "store") {
-			files.At = r.RestoreFrom.At
-		}
-		_, err := b.apply(ctx, files)
+		_, err := b.apply(ctx, r.newFilesRemedy(m))
 		return err
 	case RunKubeadm:
 		return b.onMembers(ctx, hostapi.ActInstall, "kubeadm init has run")
 	}
 
-	code, err := b.apply(ctx, RestoreRemedy{Cluster: name, Source: r.RestoreFrom, Gone: r.Gone, Answers: needed,
-		ReplacesEmpty: len(plan.SetAside) > 0, Mode: mode})
+	code, err := b.apply(ctx, r.newRebuildRemedy(plan, needed, m))
 	b.HasRestored, b.LacksClients = true, code == exitcode.Agents
 	if !b.LacksClients {
 		return err
@@ -247,6 +240,15 @@ func (b *Rebuild) take(ctx context.Context, step RebuildStep, plan RebuildPlan, 
 		return nil
 	}
 	return err
+}
+
+// apply has a remedy applied, and returns its exit code. It reads the configuration anew first, because an earlier step
+// can have written the files that it names.
+func (b *Rebuild) apply(ctx context.Context, remedy Remedy) (code int, _ error) {
+	if err := b.reload(); err != nil {
+		return exitcode.Of(err), err
+	}
+	return b.run.applyRemedy(ctx, b.Cause, remedy)
 }
 
 // onMembers does an action on the machines of all members, and prints its result.

@@ -28,9 +28,9 @@ import (
 // agentPatience is how long the last check watches the clients, as status does.
 const agentPatience = 30 * time.Second
 
-// Finish completes the rebuild if the cluster that serves continues the recovered history. An attempt to restore proves
+// finish completes the rebuild if the cluster that serves continues the recovered history. An attempt to restore proves
 // nothing, because a client can write to the empty etcd after its failure.
-func (b *Rebuild) Finish(ctx context.Context, result Result) error {
+func (b *Rebuild) finish(ctx context.Context, result Result) error {
 	r, members := b.run, b.run.Checked.Facts.Members
 	if err := b.noteRestoredCluster(result); err != nil {
 		return err

@@ -1,106 +1,58 @@
 package repair
 
 import (
-	"context"
 	"slices"
+	"strings"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/message"
 )
 
-// A Remedy is a step of a rebuild that another workflow does. It is a [FilesRemedy], a [RestoreRemedy], a
-// [ServiceRemedy] or a [BackupRemedy].
-type Remedy interface {
-	// Command returns the command that does the same.
-	Command() message.Command
-}
+// newFilesRemedy returns the remedy that writes the certificates and keys of a backup to the machines.
+func (r *Run) newFilesRemedy(m mode) Remedy {
+	request := cluster.FilesRequest{Plan: m == planning, Yes: m == confirmed, Without: r.Gone}
+	command := message.Run("restore-files", r.Cluster.Settings.Name).Command.With(message.Each("--without", r.Gone...)...)
 
-// A Mode is how a remedy is confirmed.
-type Mode int
-
-// The modes.
-const (
-	Asking    Mode = iota // the workflow shows its plan, and asks
-	Confirmed             // as with --yes
-	Planning              // as with --plan
-)
-
-func (m Mode) flags() []message.Flag {
-	switch m {
-	case Confirmed:
-		return []message.Flag{message.Switch("--yes")}
-	case Planning:
-		return []message.Flag{message.Switch("--plan")}
+	source := r.RestoreFrom
+	if isStored := source.From == "" || strings.HasPrefix(source.From, "store"); isStored && source.At != "" {
+		request.At, command = source.At, command.With(message.At(source.At))
 	}
-	return nil
+	return Remedy{Request: request, Command: command.With(m.flags()...)}
 }
 
-// A FilesRemedy writes the certificates and keys of a backup to the machines.
-type FilesRemedy struct {
-	Cluster string
-	Without []string // the members that are left out
-	At      string   // "" means the newest backup
-	Mode    Mode
-}
+// newRebuildRemedy returns the remedy that restores etcd on new machines, and sets aside an etcd without keys.
+func (r *Run) newRebuildRemedy(plan RebuildPlan, answers RebuildAnswers, m mode) Remedy {
+	name := r.Cluster.Settings.Name
+	request := r.newRestoreRequest(r.RestoreFrom, r.Gone, m)
+	request.Fenced, request.AcceptUnverified = union(answers.Fenced), union(answers.GivenUp)
 
-// Command implements [Remedy].
-func (f FilesRemedy) Command() message.Command {
-	command := message.Run("restore-files", f.Cluster).Command.With(message.Each("--without", f.Without...)...)
-	if f.At != "" {
-		command = command.With(message.At(f.At))
+	flags := slices.Concat(answers.Flags(), m.flags())
+	if len(plan.SetAside) > 0 {
+		request.ReplaceHealthy, flags = name, append(flags, message.Flag{Name: "--replace-healthy", Value: name})
 	}
-	return command.With(f.Mode.flags()...)
+	shown := diagnosis.Remedy{Action: diagnosis.Restore, Cluster: name, Gone: r.Gone, Source: r.RestoreFrom, Flags: flags}
+	return Remedy{Request: request, Command: shown.Command(), IsOnNewMachines: true}
 }
 
-// A RestoreRemedy restores etcd on new machines. The rebuild reports itself whether the clients are back.
-type RestoreRemedy struct {
-	Cluster       string
-	Source        diagnosis.Source
-	Gone          []string
-	Answers       RebuildAnswers
-	ReplacesEmpty bool // an etcd without keys serves, and is set aside
-	Mode          Mode
-}
-
-// Command implements [Remedy].
-func (r RestoreRemedy) Command() message.Command {
-	flags := slices.Concat(r.Answers.Flags(), r.Mode.flags())
-	if r.ReplacesEmpty {
-		flags = append(flags, message.Flag{Name: "--replace-healthy", Value: r.Cluster})
+// newServiceRemedy returns the remedy that starts the service.
+func (r *Run) newServiceRemedy(request ServiceRequest) Remedy {
+	if s := r.Source; len(s.Stores) == 0 {
+		request.Overrides = cluster.Source{SpoolDir: s.SpoolDir, AllowTmpfsSpool: s.AllowTmpfsSpool,
+			Recipients: s.Recipients}
 	}
-	return diagnosis.Remedy{Action: diagnosis.Restore, Cluster: r.Cluster, Gone: r.Gone, Source: r.Source,
-		Flags: flags}.Command()
-}
 
-// A ServiceRemedy takes a backup and starts the service, as init does. It must ask nothing.
-type ServiceRemedy struct {
-	Cluster      string
-	ShareSecrets bool
-	DailyCheck   bool
-}
-
-// Command implements [Remedy].
-func (s ServiceRemedy) Command() message.Command {
-	command := message.Run("init", s.Cluster).Command
-	if s.ShareSecrets {
+	command := message.Run("init", r.Cluster.Settings.Name).Command
+	if request.ShareSecrets {
 		command = command.With(message.Switch("--share-secrets"))
 	}
-	if s.DailyCheck {
+	if request.DailyCheck {
 		command = command.With(message.Switch("--daily-check"))
 	}
-	return command
+	return Remedy{Request: request, Command: command}
 }
 
-// A BackupRemedy takes a backup.
-type BackupRemedy struct{ Cluster string }
-
-// Command implements [Remedy].
-func (b BackupRemedy) Command() message.Command { return message.Run("backup", b.Cluster).Command }
-
-// apply has a remedy applied, adds it to the steps of the run, and returns its exit code.
-func (b *Rebuild) apply(ctx context.Context, remedy Remedy) (code int, _ error) {
-	step, err := b.run.Apply(ctx, remedy)
-	step.Cause = b.Cause
-	b.run.Steps = append(b.run.Steps, step)
-	return step.Code, err
+// newBackupRemedy returns the remedy that takes a backup.
+func (r *Run) newBackupRemedy() Remedy {
+	return Remedy{Request: cluster.BackupRequest{}, Command: message.Run("backup", r.Cluster.Settings.Name).Command}
 }

@@ -54,7 +54,7 @@ func (b *Rebuild) askAboutService(ctx context.Context, fenced []string) (err err
 	}
 
 	b.service = serviceConsent{wasAsked: true, lastMachine: facts.LastMachine}
-	b.service.isGiven, err = r.AskWhether(ctx, condition)
+	b.service.isGiven, err = r.askWhether(ctx, condition)
 	return err
 }
 
@@ -70,17 +70,17 @@ func (b *Rebuild) protect(ctx context.Context) error {
 		return nil
 	}
 
-	name, start, isWanted := r.Cluster.Settings.Name, message.RunGlobal("serve").Command, false
+	start, isWanted := message.RunGlobal("serve").Command, false
 	if setup.ServiceFor(b.config.file) != nil {
 		// --yes neither shares secrets, nor states that another machine has lost the service.
 		isFree := facts.Place() == ServiceNowhere || b.service.isGiven && facts.LastMachine == b.service.lastMachine
-		start = ServiceRemedy{Cluster: name}.Command()
+		start = r.newServiceRemedy(ServiceRequest{}).Command
 		isWanted = isFree && (b.service.isGiven || r.Yes && !b.service.wasAsked)
 	}
 
 	if isWanted { // init takes a backup, also if the service does not start
-		code, err := b.apply(ctx, ServiceRemedy{Cluster: name, ShareSecrets: b.service.isGiven,
-			DailyCheck: b.service.isGiven && r.Cluster.Restorable()})
+		code, err := b.apply(ctx, r.newServiceRemedy(ServiceRequest{ShareSecrets: b.service.isGiven,
+			DailyCheck: b.service.isGiven && r.Cluster.Restorable()}))
 		switch {
 		case err != nil:
 		case !setup.IsServiceActive(ctx):
@@ -96,7 +96,7 @@ func (b *Rebuild) protect(ctx context.Context) error {
 	if b.hasNewBackup() {
 		return nil
 	}
-	_, err := b.apply(ctx, BackupRemedy{Cluster: name})
+	_, err := b.apply(ctx, r.newBackupRemedy())
 	return err
 }
 

@@ -303,7 +303,7 @@ func (rc *recoveredConfig) isOpen(ctx context.Context) bool {
 		return true
 	}
 
-	c, err := rc.run.Opener.OpenConfigured(rc.cluster, nil)
+	c, err := rc.run.Opener.OpenConfigured(rc.cluster)
 	if err != nil {
 		return false // the ordinary repair reports it
 	}
@@ -311,21 +311,24 @@ func (rc *recoveredConfig) isOpen(ctx context.Context) bool {
 	return isKnown && !newest.Time.After(rc.note.BackupTime)
 }
 
+// open returns the cluster in the file or, in a plan, in the text that is not written.
+func (rc *recoveredConfig) open() (*cluster.Cluster, error) {
+	if !rc.run.Plan {
+		return rc.run.Opener.OpenConfigured(rc.cluster)
+	}
+	cfg, err := config.ParseTolerant(rc.file, rc.text, os.LookupEnv)
+	if err != nil {
+		return nil, err
+	}
+	if rc.scratch != "" {
+		cfg.SpoolDir, cfg.AllowTmpfsSpool = config.Path(rc.scratch), true
+	}
+	return rc.run.Session.Open(cfg, rc.cluster)
+}
+
 // load returns the cluster as the configuration and the files of this machine are now.
 func (rc *recoveredConfig) load() (*cluster.Cluster, error) {
-	var unwritten *config.Config
-	if rc.run.Plan {
-		cfg, err := config.ParseTolerant(rc.file, rc.text, os.LookupEnv)
-		if err != nil {
-			return nil, err
-		}
-		if rc.scratch != "" {
-			cfg.SpoolDir, cfg.AllowTmpfsSpool = config.Path(rc.scratch), true
-		}
-		unwritten = cfg
-	}
-
-	c, err := rc.run.Opener.OpenConfigured(rc.cluster, unwritten)
+	c, err := rc.open()
 	if err != nil {
 		return nil, err
 	}

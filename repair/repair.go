@@ -2,179 +2,209 @@ package repair
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"maps"
 	"slices"
+	"strings"
+	"time"
 
+	"github.com/requorum/requorum/internal/decide"
+	"github.com/requorum/requorum/internal/etcd"
+
+	"github.com/requorum/requorum/check"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/internal/diagnosis"
+	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/restore"
 )
 
-// A Repair has what [Repair.Run] needs from the program.
-type Repair struct {
-	Gone   []string         // see [diagnosis.Facts]
-	Source diagnosis.Source // if a restore is needed; can be zero
-	Plan   bool             // nothing is changed, so the repair ends after its first remedy
-	// LacksHosts means that only a person can stop etcd for a restore, so that its condition is not asked.
-	LacksHosts bool
-
-	// Gather returns the diagnosis of a new survey, without a login on the machines that are gone. Its facts have what
-	// is known.
-	Gather func(context.Context, Known) (diagnosis.Diagnosis, error)
-	// Show shows a cause with its remedy. Apply gets the same value.
-	Show func(diagnosis.Cause)
-	// Ask reports whether a person has confirmed a condition. It returns false if no one can be asked.
-	Ask func(ctx context.Context, condition string) (bool, error)
-	// CheckGone returns an error if anything answers on the machines of these members.
-	CheckGone func(ctx context.Context, members []string) error
-	// Apply carries out the remedy of a cause, after the ordinary question. An error ends the repair. Apply returns the
-	// members that it has tried to start, each with the error of its start, or "".
-	Apply func(context.Context, diagnosis.Cause, Known) (started map[string]string, err error)
-	// Wait waits before facts are gathered again that may show members in the middle of their start.
-	Wait func(context.Context) error
-}
-
-// Known are the facts that only the repair has.
-type Known struct {
-	Gone    []string
-	Started map[string]string
-}
-
-// A Result is the end of a repair.
-type Result struct {
-	Seen    []Seen // at the first diagnosis
-	Applied []diagnosis.Cause
-	// Diagnosis is the last one. It also has what was not compared before a remedy, because the backup after a restore
-	// makes an empty store look like one that has answered.
-	diagnosis.Diagnosis
-	// Unanswered reports that a cause is left because no one has confirmed the condition of its remedy.
-	Unanswered bool
-}
-
-// looks is how often facts are gathered while they show no cause for a member that does not serve.
-const looks = 3
-
-// Run repairs until no remedy is left. It applies none twice, so it ends also if a remedy does not help.
-func (r Repair) Run(ctx context.Context) (result Result, err error) {
-	if err := r.CheckGone(ctx, r.Gone); err != nil {
-		return result, err
+// Repair applies remedies to the located cluster until none is left. A [RemedyError] can come with a result. The result
+// is nil after any other error, and if a rebuild ends before its last check: after its plan, or at a failed step.
+func (r *Run) Repair(ctx context.Context) (*Result, error) {
+	if settings := r.Cluster.Settings; settings.IsOutOfReach() {
+		return nil, settings.Distribution.Refusal(settings.Name)
 	}
-	known := Known{Gone: r.Gone, Started: map[string]string{}}
-	tried := map[string]bool{}
-	var uncompared []string
-	for err = r.diagnose(ctx, known, &result); err == nil; {
-		next := slices.IndexFunc(result.Causes, func(c diagnosis.Cause) bool { return c.Remedy != nil && !tried[keyOf(c)] })
-		if next < 0 {
-			break
+	if r.RestoreFrom.From != "" {
+		if err := r.Cluster.ValidateRestore(cluster.RestoreRequest{From: r.RestoreFrom.From}); err != nil {
+			return nil, err
 		}
-		c, isConfirmed := result.Causes[next], true
-		tried[keyOf(c)] = true
-
-		hasCondition := c.Remedy.Condition != ""
-		if hasCondition && r.LacksHosts && c.Remedy.Action == diagnosis.Restore {
-			result.Unanswered = true
-			continue
+	}
+	if r.Rebuild != nil {
+		if isDone, err := r.Rebuild.prepare(ctx); isDone || err != nil {
+			return nil, err
 		}
+	}
 
-		r.Show(c)
-		if hasCondition {
-			isConfirmed, err = r.Ask(ctx, c.Remedy.Condition)
+	ctx, end := cluster.WaitOnce(ctx)
+	defer end()
+	if r.Rebuild == nil || !r.Rebuild.HasRestored {
+		r.Cluster.SayAsking()
+	}
+	r.Cluster.AskAhead(ctx)
+	result, err := Loop{
+		Gone: r.Gone, Source: r.RestoreFrom, Plan: r.Plan, LacksHosts: r.Cluster.LacksHosts(),
+		Gather: r.gather, Show: r.Console.ShowRemedy, Ask: r.askWhether, CheckGone: r.Cluster.CheckGone, Apply: r.apply,
+		Wait: func(ctx context.Context) error { return timeout.Sleep(ctx, 2*time.Second) },
+	}.Run(ctx)
+	if err != nil && !errors.As(err, new(RemedyError)) {
+		return nil, err
+	}
+
+	if err == nil && r.Rebuild != nil {
+		if err := r.Rebuild.finish(ctx, result); err != nil {
+			return nil, err
 		}
+	}
+	result.Emptied = r.findEmptied(ctx)
+	return &result, err
+}
 
+// HasBegunToServe reports whether etcd serves now, although the last check has found no quorum. A refused remedy must
+// then not offer to replace the cluster, which may have healed.
+func (r *Run) HasBegunToServe(ctx context.Context) bool {
+	if r.Checked == nil || r.Checked.Serving == decide.QuorumYes {
+		return false
+	}
+	client, err := r.Cluster.Dial()
+	if err != nil {
+		return false
+	}
+	defer client.Close()
+
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // members without a quorum can be silent
+	defer cancel()
+	return len(etcd.ServingEndpoints(client.Health(etcd.WithoutElectionWait(ctx)))) > 0
+}
+
+// newDiagnoser returns a restorer that keeps what its survey finds for the next restore.
+func (r *Run) newDiagnoser(ctx context.Context) (*restore.Restorer, error) {
+	diagnoser, err := r.Cluster.Diagnoser(ctx)
+	if err == nil {
+		diagnoser.Handover = &r.handover
+	}
+	return diagnoser, err
+}
+
+// gather checks the cluster, with what only the repair knows.
+func (r *Run) gather(ctx context.Context, known Known) (_ diagnosis.Diagnosis, err error) {
+	target := check.TargetOf(r.Cluster)
+	target.Settles = !r.Plan
+	target.Preview = func(*check.Result) { r.Cluster.Reporter().Say("Waiting for Patroni to elect a leader ...") }
+	target.Repair = func(f *diagnosis.Facts) {
+		f.Gone, f.Started = known.Gone, known.Started
+		if r.Discovered == nil {
+			return
+		}
+		f.Stores.Unseen = nil // there are no backups but those of earlier repairs
+		if !r.Discovered.KnowsAgents() {
+			f.Agents.Promote, f.Agents.PrimariesWait = true, false // a restore finds them in its source
+		}
+	}
+	if r.Cluster.Restorable() {
+		target.Restorer, target.Gone = r.newDiagnoser, known.Gone
+	}
+	if r.Checked, err = check.Run(ctx, target, 0); err == nil {
+		r.reportStarts(ctx)
+	}
+	if r.Initial == nil {
+		r.Initial = r.Checked
+	}
+	if err == nil {
+		err = r.refuseUnrelated(ctx)
+	}
+	return r.Checked.Diagnosis, err
+}
+
+// apply carries out a remedy, after the question that it needs.
+func (r *Run) apply(ctx context.Context, c diagnosis.Cause, known Known) (map[string]string, error) {
+	step := r.chooseStep(*c.Remedy)
+	switch {
+	case step.IsSkipped:
+		return nil, nil
+	case r.Console.HungUp() != nil:
+		return nil, fmt.Errorf("%w before this remedy: repeat the command", r.Console.HungUp())
+	case step.Asker != noQuestion && !r.Console.CanAnswer():
+		return nil, errUnconfirmed
+	case step.Asker == repairAsks:
+		if err := r.confirmRemedy(ctx); err != nil {
+			return nil, err
+		}
+	}
+
+	switch c.Remedy.Action {
+	case diagnosis.StartMembers:
+		return r.start(ctx, c, known)
+	case diagnosis.EndAlarm:
+		return nil, r.endAlarm(ctx, c)
+	}
+
+	remedy, err := r.newRemedy(*c.Remedy, step.Mode)
+	if err == nil {
+		_, err = r.applyRemedy(ctx, c.Report(), remedy)
+	}
+	return nil, err
+}
+
+// start starts the members of a cause. After a question, it first makes sure that the disks still allow that.
+func (r *Run) start(ctx context.Context, c diagnosis.Cause, known Known) (map[string]string, error) {
+	if !r.Yes || c.Remedy.Condition != "" {
+		found, err := r.gather(ctx, known)
+		isSame := func(now diagnosis.Cause) bool { return now.Kind == c.Kind && slices.Equal(now.Members, c.Members) }
+		if err != nil || !slices.ContainsFunc(found.Causes, isSame) {
+			return nil, err
+		}
+	}
+	members, err := r.Cluster.MemberHosts()
+	if err != nil {
+		return nil, err
+	}
+	started, err := Start(ctx, members, c.Members, r.Checked.Facts)
+	if err != nil {
+		return nil, &message.Error{Err: err, Offer: message.Of(message.After(message.FixCause))}
+	}
+	r.Steps, r.starting = append(r.Steps, StepReport{Cause: c.Report()}), slices.Clone(c.Members)
+	return started, nil
+}
+
+// endAlarm ends a CORRUPT alarm, if all members are proven equal.
+func (r *Run) endAlarm(ctx context.Context, c diagnosis.Cause) error {
+	client, err := r.Cluster.Dial()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	client.Follow(ctx)
+	if err := client.DisarmCorrupt(ctx); err != nil {
+		return &message.Error{Err: fmt.Errorf("the CORRUPT alarm stays: %w", err), Offer: message.Of(
+			message.After(message.FixCause), message.Run("check", r.Cluster.Settings.Name).
+				After("compare the members with etcdctl endpoint hashkv; if they are equal, run etcdctl alarm disarm"))}
+	}
+	r.Steps = append(r.Steps, StepReport{Cause: c.Report()})
+	r.Console.Say("  ok  all members have the same hash, and the alarm is ended")
+	return nil
+}
+
+// reportStarts prints the starts that have succeeded since the last check. The diagnosis names those that have failed.
+func (r *Run) reportStarts(ctx context.Context) {
+	var started, waiting []string
+	for _, m := range r.Checked.Facts.Members {
 		switch {
-		case err != nil || !isConfirmed:
-			result.Unanswered = true
-			continue
-		case hasCondition && len(result.Unseen) > 0 && r.hasStoreReturned(ctx, known, result):
-			delete(tried, keyOf(c))
-		case c.Remedy.Action == diagnosis.GiveUpMachines:
-			known.Gone = c.Remedy.Gone
-			err = r.CheckGone(ctx, c.Members)
+		case !slices.Contains(r.starting, m.Name), r.Checked.Facts.HasDied(m):
+		case m.Answer == diagnosis.Serves, m.Answer == diagnosis.NoLeader:
+			started = append(started, m.Name)
 		default:
-			var started map[string]string
-			if started, err = r.Apply(ctx, c, known); err != nil {
-				return result, err
-			}
-			if result.Applied = append(result.Applied, c); r.Plan {
-				return result, nil
-			}
-			known.note(*c.Remedy, started)
-			uncompared = append(uncompared, result.Unseen...)
-		}
-		if err == nil {
-			err = r.diagnose(ctx, known, &result)
+			waiting = append(waiting, m.Name)
 		}
 	}
-	result.Uncompared = slices.Compact(slices.Sorted(slices.Values(append(uncompared, result.Uncompared...))))
-	return result, err
-}
-
-// hasStoreReturned reports whether more stores answer than before a question, which may then be needless.
-func (r Repair) hasStoreReturned(ctx context.Context, known Known, before Result) bool {
-	now, err := r.Gather(ctx, known)
-	return err == nil && len(now.Unseen) < len(before.Unseen) // the next step reports an interruption
-}
-
-// note records the starts of a remedy. Any other remedy can give the members new data, on which they have not failed.
-func (k Known) note(remedy diagnosis.Remedy, started map[string]string) {
-	switch remedy.Action {
-	case diagnosis.Restore:
-		clear(k.Started)
-	case diagnosis.ReplaceMember:
-		delete(k.Started, remedy.Member)
-	}
-	maps.Copy(k.Started, started)
-}
-
-func keyOf(c diagnosis.Cause) string { return fmt.Sprint(c.Kind, c.Members, c.Remedy.Action) }
-
-// diagnose gathers the facts, and gives members that run a moment to join, or to crash again.
-func (r Repair) diagnose(ctx context.Context, known Known, result *Result) error {
-	isUnknown := func(c diagnosis.Cause) bool { return c.Kind == diagnosis.Unknown }
-	for look := 1; ; look++ {
-		found, err := r.Gather(ctx, known)
-		if err != nil {
-			return err
-		}
-
-		facts := found.Facts
-		result.Diagnosis, result.Causes = found, slices.Clone(found.Causes)
-		for i, c := range result.Causes {
-			if c.Remedy != nil {
-				result.Causes[i].Remedy = new(r.completeRemedy(*c.Remedy, known))
-			}
-		}
-
-		if look == looks || facts.Hosts.Access != diagnosis.HostsAsked || !slices.ContainsFunc(result.Causes, isUnknown) {
-			if result.Seen == nil {
-				result.Seen = describeMembers(facts)
-			}
-			return nil
-		}
-		if err := r.Wait(ctx); err != nil {
-			return err
-		}
-	}
-}
-
-// completeRemedy adds to a restore what the person has stated: the machines that are gone, and the source. This is the
-// last change of a remedy, and it comes before the remedy is shown.
-func (r Repair) completeRemedy(remedy diagnosis.Remedy, known Known) diagnosis.Remedy {
-	if remedy.Action != diagnosis.Restore {
-		return remedy
+	r.starting = waiting
+	if len(started) == 0 {
+		return
 	}
 
-	remedy.Gone = known.Gone
-
-	isSourceFixed := remedy.Purpose == diagnosis.ToFinishRun
-	if r.Source == (diagnosis.Source{}) || isSourceFixed {
-		return remedy
+	r.Console.Say("  ok  etcd is started on %s", strings.Join(started, ", "))
+	members, _ := r.Cluster.MemberHosts() // the start has reported an error
+	for _, note := range restore.DescribeBackground(ctx, members, started) {
+		r.Console.Say("  note: %s", message.SafeLine(note))
 	}
-	return remedy.WithSource(r.Source)
-}
-
-// HasRestored reports whether a restore is among the applied remedies.
-func (r Result) HasRestored() bool {
-	return slices.ContainsFunc(r.Applied, func(c diagnosis.Cause) bool {
-		return c.Remedy != nil && c.Remedy.Action == diagnosis.Restore
-	})
 }

@@ -39,6 +39,8 @@ func (r Request) hasKey() bool { return r.Source.IdentityFile != "" || len(r.Sou
 type Console interface {
 	// Say adds a line to the account of the repair. Unlike a note, a quiet console shows it, too.
 	Say(format string, args ...any)
+	// ShowRemedy announces the remedy of a cause, before any question about it.
+	ShowRemedy(diagnosis.Cause)
 	// CanAnswer reports whether the [Operator] can be asked now.
 	CanAnswer() bool
 	// HungUp returns an error once the terminal is lost. No further step begins then.
@@ -58,29 +60,32 @@ type Operator interface {
 	AskSuccessor(ctx context.Context, member string) (string, error)
 }
 
-// A Run is one repair of one cluster. The caller sets the fields up to Began, and calls [Run.Locate] first.
+// A Run is one repair of one cluster. The caller sets the fields up to Began, and calls [Run.Locate] and [Run.Repair].
 type Run struct {
 	Request
 	Session  *cluster.Session
 	Opener   Opener
 	Console  Console
 	Operator Operator
-	// Apply runs the workflow of a remedy, and reports its outcome also beside an error. A workflow that is only partly
-	// done is no error.
-	Apply func(context.Context, Remedy) (StepReport, error)
+	// Apply runs the workflow of a remedy on Cluster, and shows its result or its error as its command would. The cause
+	// in the report stays empty.
+	Apply func(context.Context, Remedy) StepReport
 	// ReadLogin returns the etcd user and the password for a cluster without a configuration. Both can be empty.
 	ReadLogin func() (user, password string, err error)
 	Began     time.Time
 
 	Cluster    *cluster.Cluster    // a rebuild replaces it whenever the configuration changes
-	ConfigFile string              // for the remedies; "" if they find the configuration themselves
+	ConfigFile string              // the -c of the remedies' commands; can be empty
 	Discovered *setup.FoundCluster // nil unless this run has written the only configuration
 	Rebuild    *Rebuild            // nil unless the configuration was recovered, and the rebuild is open
 
+	Initial *check.Result // the first check
 	Checked *check.Result // the last check
 	Steps   []StepReport
 
 	recovered *recoveredConfig // can be nil
+	handover  restore.Handover // from the last check to a restore
+	starting  []string         // the members whose starts have no result yet
 }
 
 // A StepReport is a remedy that was applied, or planned. It is a part of the JSON of repair.
@@ -91,22 +96,22 @@ type StepReport struct {
 	Result  json.RawMessage       `json:"result,omitempty"` // what the command prints with -o json
 }
 
-// ErrUnconfirmed means that a remedy needs a confirmation, and the operator cannot be asked.
-var ErrUnconfirmed = message.NeedsYes(
+// errUnconfirmed means that a remedy needs a confirmation, and the operator cannot be asked.
+var errUnconfirmed = message.NeedsYes(
 	"a repair must be confirmed: there is no terminal to ask on, so give --yes; --plan shows it")
 
-// AskWhether reports whether the operator confirms a condition. It returns false in a plan, and without a terminal.
-func (r *Run) AskWhether(ctx context.Context, condition string) (bool, error) {
+// askWhether reports whether the operator confirms a condition. It returns false in a plan, and without a terminal.
+func (r *Run) askWhether(ctx context.Context, condition string) (bool, error) {
 	if err := r.Console.HungUp(); err != nil || r.Plan || !r.Console.CanAnswer() {
 		return false, err
 	}
-	r.Session.Handover.Forget()
+	r.handover.Forget()
 	return r.Operator.AskWhether(ctx, condition)
 }
 
-// ConfirmRemedy returns [restore.ErrDeclined] unless the operator confirms the remedy that was just shown.
-func (r *Run) ConfirmRemedy(ctx context.Context) error {
-	r.Session.Handover.Forget()
+// confirmRemedy returns [restore.ErrDeclined] unless the operator confirms the remedy that was just shown.
+func (r *Run) confirmRemedy(ctx context.Context) error {
+	r.handover.Forget()
 	isConfirmed, err := r.Operator.ConfirmRemedy(ctx)
 	if err == nil && !isConfirmed {
 		return restore.ErrDeclined

@@ -1,28 +1,52 @@
 package repair
 
 import (
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/message"
 )
 
-// A Step is how one remedy is applied. It does not change what the remedy does.
-type Step struct {
-	IsSkipped bool           // a plan is asked for, and the remedy has no plan to show
-	Switches  []message.Flag // for the command of the remedy: --plan or --yes
-	Question  Question
+// A remedyStep is how one remedy is applied. It does not change what the remedy does.
+type remedyStep struct {
+	IsSkipped bool // a plan is asked for, and the remedy has no plan to show
+	Mode      mode
+	Asker     asker
 }
 
-// A Question is who asks for the confirmation of a step. Each question needs a terminal.
-type Question int
+// A mode is how the workflow of a remedy is confirmed.
+type mode int
 
 const (
-	NoQuestion  Question = iota
-	CommandAsks          // after it has shown its own plan
-	CallerAsks           // before the step
+	asking    mode = iota // it shows its plan, and asks
+	confirmed             // as with --yes
+	planning              // as with --plan
 )
 
-// ChooseStep returns how a remedy is applied.
-func (r Request) ChooseStep(remedy diagnosis.Remedy) Step {
+func (m mode) runRequest() cluster.RunRequest {
+	return cluster.RunRequest{Plan: m == planning, Yes: m == confirmed, ByRepair: true}
+}
+
+func (m mode) flags() []message.Flag {
+	switch m {
+	case confirmed:
+		return []message.Flag{message.Switch("--yes")}
+	case planning:
+		return []message.Flag{message.Switch("--plan")}
+	}
+	return nil
+}
+
+// An asker is who asks for the confirmation of a step. Each question needs a terminal.
+type asker int
+
+const (
+	noQuestion   asker = iota
+	workflowAsks       // after it has shown its own plan
+	repairAsks         // before the step
+)
+
+// chooseStep returns how a remedy is applied.
+func (r Request) chooseStep(remedy diagnosis.Remedy) remedyStep {
 	isHarmless := remedy.Action == diagnosis.Backup // it changes nothing in the cluster
 	endsRun := remedy.Purpose == diagnosis.ToFinishRun || remedy.Action == diagnosis.Rollback
 	showsPlan := remedy.Action.IsCommand() && !endsRun && !isHarmless
@@ -30,15 +54,15 @@ func (r Request) ChooseStep(remedy diagnosis.Remedy) Step {
 
 	switch {
 	case r.Plan && showsPlan:
-		return Step{Switches: []message.Flag{message.Switch("--plan")}}
+		return remedyStep{Mode: planning}
 	case r.Plan:
-		return Step{IsSkipped: true}
+		return remedyStep{IsSkipped: true}
 	case isHarmless:
-		return Step{Question: NoQuestion}
+		return remedyStep{Asker: noQuestion}
 	case r.Yes:
-		return Step{Switches: []message.Flag{message.Switch("--yes")}}
+		return remedyStep{Mode: confirmed}
 	case alwaysAsks:
-		return Step{Question: CommandAsks}
+		return remedyStep{Asker: workflowAsks}
 	}
-	return Step{Question: CallerAsks}
+	return remedyStep{Asker: repairAsks}
 }

@@ -47,7 +47,7 @@ func TestShortHelpFitsOneScreen(t *testing.T) {
 func TestEveryCommandIsListed(t *testing.T) {
 	for call, form := range map[string]string{"help all": "\n  %s ", "man": "\n.SS requorum %s", "__complete ": "%s\t"} {
 		var out strings.Builder
-		if err := run(t.Context(), strings.Split(call, " "), cli.Streams{Out: &out, Err: io.Discard}, nil); err != nil {
+		if err := run(t.Context(), strings.Split(call, " "), cli.Streams{Out: &out, Err: io.Discard}); err != nil {
 			t.Fatal(err)
 		}
 		text := strings.ReplaceAll(out.String(), `\-`, "-")

@@ -42,15 +42,14 @@ func main() {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 
 	ctx, caught := cli.SignalContext(context.Background())
-	err := run(ctx, os.Args[1:], cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, nil)
+	err := run(ctx, os.Args[1:], cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr})
 	os.Exit(cli.ExitCode(err, caught()))
 }
 
-// run parses the arguments, runs the command and reports its error. repairing is nil, unless the command is a remedy.
-func run(ctx context.Context, args []string, std cli.Streams, repairing *wiring.Target) error {
+// run parses the arguments, runs the command and reports its error.
+func run(ctx context.Context, args []string, std cli.Streams) error {
 	a := cli.New(args, std)
 	env := wiring.NewEnv(a, thisBuild())
-	env.Borrow(repairing)
 	root := newRoot(env)
 	args = cli.MarkBarePrefix(root, args)
 	root.SetArgs(args)

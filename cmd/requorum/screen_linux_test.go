@@ -53,7 +53,7 @@ func TestHelpOnlyNamesRareFlags(t *testing.T) {
 		"restore --help": false, "help restore": false, "restore --help -v": true, "help restore -v": true,
 	} {
 		device, shown := command.OpenScreen(t, 80)
-		if err := run(t.Context(), strings.Fields(call), cli.Streams{Out: device, Err: device}, nil); err != nil {
+		if err := run(t.Context(), strings.Fields(call), cli.Streams{Out: device, Err: device}); err != nil {
 			t.Fatal(err)
 		}
 
@@ -78,7 +78,7 @@ func TestHelpFitsTheScreen(t *testing.T) {
 
 	for _, call := range calls {
 		device, shown := command.OpenScreen(t, 80)
-		if err := run(t.Context(), strings.Fields(call), cli.Streams{Out: device, Err: device}, nil); err != nil {
+		if err := run(t.Context(), strings.Fields(call), cli.Streams{Out: device, Err: device}); err != nil {
 			t.Fatal(err)
 		}
 		for line := range strings.SplitSeq(shown(), "\n") {

@@ -59,7 +59,7 @@ func (p *Play) facts(known repair.Known) diagnosis.Facts {
 func (p *Play) Repair(ctx context.Context) (repair.Result, error) {
 	var shown diagnosis.Cause
 	call := Call{Answers: map[string]bool{}}
-	result, err := repair.Repair{
+	result, err := repair.Loop{
 		Gone: p.gone,
 		Gather: func(_ context.Context, known repair.Known) (diagnosis.Diagnosis, error) {
 			p.gone = known.Gone

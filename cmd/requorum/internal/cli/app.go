@@ -44,13 +44,12 @@ type App struct {
 
 	// ListStored returns the clusters in the stores that the flags of a command name.
 	ListStored func(*cobra.Command) ([]string, error)
-	// OfferInstead returns what replaces the offer of a refused remedy, or nil. It is nil outside of a repair.
-	OfferInstead func() *message.Offer
 
 	isImplied   bool // Named is the only configured cluster, and not on the command line
 	mayBeMailed bool // the command is [ForCron], and stderr is no terminal
 
 	root      *cobra.Command
+	step      *Step                     // see BeginStep; nil for a whole command
 	inherited map[string][]message.Flag // by the verb of a suggested command; nil before UseFlags
 
 	// Reporter shows the stages of long work, as bars on a terminal and as lines elsewhere. Err writes through it, so
@@ -60,7 +59,7 @@ type App struct {
 
 // New returns the app for the arguments of a command line. Its streams replace control characters.
 func New(args []string, std Streams) *App {
-	std, session := joinSession(std)
+	std, session := newSession(std)
 	std.Out, std.Err = &message.SafeWriter{To: std.Out}, &message.SafeWriter{To: std.Err}
 	return &App{Streams: std, call: call{Args: args, Began: Now()}, session: session,
 		said: new(sync.Map), failures: new(progress.PrintedFailures)}

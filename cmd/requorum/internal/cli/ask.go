@@ -38,7 +38,7 @@ func (a *App) Ask(ctx context.Context, question string) (string, error) {
 	}
 }
 
-// AnswerTime returns how long a person has taken to answer questions, also those of commands that this one has run.
+// AnswerTime returns how long a person has taken to answer questions, also those of its steps.
 func AnswerTime(a *App) time.Duration {
 	a.session.mu.Lock()
 	defer a.session.mu.Unlock()

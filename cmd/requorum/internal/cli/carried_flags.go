@@ -9,6 +9,9 @@ import (
 
 // WithCarried returns an offered command with the flags of this call that it needs to continue the same work.
 func (a *App) WithCarried(offered message.Command) message.Command {
+	if a.step != nil {
+		return a.carry(a.step.Command.Verb, offered)
+	}
 	if a.root == nil {
 		return offered
 	}

@@ -25,9 +25,6 @@ func (a *App) OutliveHangup(dir, cluster string) {
 	s := a.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.path != "" { // repair has run this command
-		return
-	}
 	s.path = filepath.Join(dir, hangupFile(cluster, a.Began.UTC().Format(hangupTime)))
 	s.isPlan = a.isPlan()
 	if signal.Ignored(syscall.SIGHUP) { // under nohup
@@ -81,11 +78,8 @@ type session struct {
 	asked   time.Duration // how long questions have waited for their answers
 }
 
-// joinSession returns streams that belong to a session. Those of a command that another one runs do so already.
-func joinSession(std Streams) (Streams, *session) {
-	if joined, ok := std.Err.(*sessionStream); ok {
-		return std, joined.session
-	}
+// newSession returns streams that belong to a session.
+func newSession(std Streams) (Streams, *session) {
 	s := &session{stderr: std.Err, ended: make(chan struct{})}
 	std.Out, std.Err = &sessionStream{session: s, to: std.Out}, &sessionStream{session: s, to: std.Err}
 	return std, s

@@ -17,9 +17,6 @@ func (a *App) Shorten(n progress.FailureNote) string {
 	return a.failures.Shorten(n)
 }
 
-// ShareFailures makes this command and its caller count as one command for [App.Shorten].
-func (a *App) ShareFailures(caller *App) { a.failures = caller.failures }
-
 // Prose returns a writer for messages. On a screen, it colours their labels and breaks their lines. Each write must
 // consist of whole lines.
 func (a *App) Prose(to io.Writer) io.Writer {

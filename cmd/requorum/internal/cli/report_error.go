@@ -15,7 +15,6 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cluster"
-	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
@@ -112,12 +111,11 @@ func (a *App) describeAnswer(r agents.Refusal, offered *message.Offer) string {
 
 // printOffer prints and returns the commands that lead out of an error, if there are any.
 func (a *App) printOffer(err error) *message.Offer {
-	offer := a.offerAfter(err)
-	if a.OfferInstead != nil && ExitCode(err, 0) == exitcode.Refused {
-		offer = cmp.Or(a.OfferInstead(), offer)
+	offer, isPrinted := a.offerAfter(err), true
+	if a.step != nil {
+		offer, isPrinted = a.step.adaptOffer(offer, ExitCode(err, 0))
 	}
-
-	if repairContinues := a.IsRemedy && ExitCode(err, 0) == exitcode.Partly; offer != nil && !repairContinues {
+	if offer != nil && isPrinted {
 		fmt.Fprint(a.Err, offer.TableIn(a.Width(a.Err)))
 	}
 	return offer

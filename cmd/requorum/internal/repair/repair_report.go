@@ -1,26 +1,21 @@
 package repair
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"io"
 	"reflect"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/diagnosis"
-	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/repair"
-	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/repository"
 )
 
@@ -43,9 +38,14 @@ type repaired struct {
 }
 
 // text returns where the account of the repair goes.
-func (r *repairRun) text() io.Writer { return console{r.env.App}.text() }
+func (r *repairRun) text() io.Writer {
+	if r.env.JSON() {
+		return r.env.Prose(r.env.Err)
+	}
+	return r.env.Prose(r.env.Out)
+}
 
-func (r *repairRun) say(format string, args ...any) { r.Console.Say(format, args...) }
+func (r *repairRun) say(format string, args ...any) { fmt.Fprintf(r.text(), format+"\n", args...) }
 
 func (r *repairRun) showCause(what string) {
 	if first := r.Checked.First; first != "" && !slices.Contains(r.shown, first) {
@@ -108,30 +108,6 @@ func (r *repairRun) warnOfStarts(names []string) {
 	}
 }
 
-// reportStarts prints the starts that have succeeded since the last check. The diagnosis names those that have failed.
-func (r *repairRun) reportStarts(ctx context.Context) {
-	var started, waiting []string
-	for _, m := range r.Checked.Facts.Members {
-		switch {
-		case !slices.Contains(r.starting, m.Name), r.Checked.Facts.HasDied(m):
-		case m.Answer == diagnosis.Serves, m.Answer == diagnosis.NoLeader:
-			started = append(started, m.Name)
-		default:
-			waiting = append(waiting, m.Name)
-		}
-	}
-	r.starting = waiting
-	if len(started) == 0 {
-		return
-	}
-
-	r.say("  ok  etcd is started on %s", strings.Join(started, ", "))
-	members, _ := r.Cluster.MemberHosts() // the start has reported an error
-	for _, note := range restore.DescribeBackground(ctx, members, started) {
-		r.say("  note: %s", message.SafeLine(note))
-	}
-}
-
 // finish prints what is left and the result, and returns the exit code. failed is the error of a remedy, or nil.
 func (r *repairRun) finish(result repair.Result, failed error) error {
 	report := repaired{Cluster: r.Cluster.Settings.Name, Steps: append([]repair.StepReport{}, r.Steps...),
@@ -146,9 +122,9 @@ func (r *repairRun) finish(result repair.Result, failed error) error {
 	}
 	report.Uncompared = append([]string{}, result.Uncompared...)
 	report.OK = result.Verdict() == diagnosis.Healthy && len(r.Checked.Critical()) == 0
-	if report.OK && r.emptied != "" {
+	if report.OK && result.Emptied != "" {
 		report.OK, report.mayBeEmptied = false, true
-		report.Uncompared = append(report.Uncompared, r.emptied)
+		report.Uncompared = append(report.Uncompared, result.Emptied)
 	}
 	if failed == nil {
 		r.showUnusedPoint(result)
@@ -187,35 +163,8 @@ func (r *repairRun) showUnusedPoint(result repair.Result) {
 	}
 }
 
-// offerNewDiagnosis returns the way out of a refused remedy if etcd has begun to serve since the diagnosis, or nil. The
-// refusal itself offers to replace that cluster, which may have healed.
-func (r *repairRun) offerNewDiagnosis(ctx context.Context) *message.Offer {
-	if r.Checked == nil || r.Checked.Serving == decide.QuorumYes {
-		return nil
-	}
-
-	client, err := r.Cluster.Dial()
-	if err != nil {
-		return nil
-	}
-	defer client.Close()
-
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // members without a quorum can be silent
-	defer cancel()
-	if answers := client.Health(etcd.WithoutElectionWait(ctx)); len(etcd.ServingEndpoints(answers)) == 0 {
-		return nil
-	}
-
-	return message.Of(message.Paste(r.env.Repeat(nil)).
-		Noting(r.Cluster.Settings.Name + " has begun to serve meanwhile, so see whether it still needs a repair"))
-}
-
-// finishEarly ends a rebuild without a last check: after its plan, at a task for a person, or at a failed step.
+// finishEarly ends a rebuild without a last check: after its plan, or at a remedy that has failed.
 func (r *repairRun) finishEarly(failed error) error {
-	if failed != nil && !errors.Is(failed, cli.ErrReported) {
-		return failed
-	}
-
 	if failed == nil {
 		r.say("%s was not changed.", r.Cluster.Settings.Name)
 	} else if !r.Plan {
@@ -312,7 +261,7 @@ func (r *repairRun) hasShownOnlyPlan(c diagnosis.CauseReport) bool {
 func (r *repairRun) isReportedByRemedy(p message.Finding) bool {
 	hasRunCommand := slices.ContainsFunc(r.Steps, func(s repair.StepReport) bool { return s.Command != "" })
 	isSame := func(before message.Finding) bool { return repository.Repeats(p.Err, before.Err) }
-	return hasRunCommand && slices.ContainsFunc(r.initial.Problems, isSame)
+	return hasRunCommand && slices.ContainsFunc(r.Initial.Problems, isSame)
 }
 
 // describeProblem returns the text of a problem. It does not repeat what a partly done remedy has printed.
@@ -322,7 +271,7 @@ func (r *repairRun) describeProblem(p message.Finding) string {
 		return r.env.Shorten(progress.NoteOf(p))
 	}
 
-	mayBeOfEarlierRun := slices.ContainsFunc(r.initial.Problems, func(e message.Finding) bool { return e.Name == p.Name })
+	mayBeOfEarlierRun := slices.ContainsFunc(r.Initial.Problems, func(e message.Finding) bool { return e.Name == p.Name })
 	if mayBeOfEarlierRun {
 		return r.env.Shorten(progress.NoteOf(p))
 	}
@@ -429,7 +378,8 @@ func (r *repairRun) judge(result repair.Result, report repaired) (outcome string
 	case report.OK && len(r.Steps) == 0:
 		return "needs no repair: it is healthy", exitcode.OK
 	case report.OK && !isPartly:
-		return fmt.Sprintf("is repaired, in %.0f s", max(1, report.Seconds-cli.AnswerTime(r.env.App).Seconds())), exitcode.OK
+		seconds := max(1, report.Seconds-cli.AnswerTime(r.env.App).Seconds())
+		return fmt.Sprintf("is repaired, in %.0f s", seconds), exitcode.OK
 	case result.Verdict() == diagnosis.NotCompared && len(r.Checked.Critical()) == 0:
 		return "serves, but it is unknown whether it has all its data: " + r.adviseUncompared(), exitcode.Partly
 	case r.Plan && len(result.Applied) > 0:

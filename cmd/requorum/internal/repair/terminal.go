@@ -1,31 +1,23 @@
 package repair
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"io"
 
 	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/config"
+	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/message"
 )
 
 // console is the [repair.Console] of the command.
-type console struct{ *cli.App }
+type console struct{ run *repairRun }
 
-func (c console) CanAnswer() bool                { return cli.IsTerminal(c.In) }
-func (c console) Say(format string, args ...any) { fmt.Fprintf(c.text(), format+"\n", args...) }
-
-// text returns stdout, unless JSON needs it.
-func (c console) text() io.Writer {
-	if c.JSON() {
-		return c.Prose(c.Err)
-	}
-	return c.Prose(c.Out)
-}
+func (c console) Say(format string, args ...any)   { c.run.say(format, args...) }
+func (c console) ShowRemedy(cause diagnosis.Cause) { c.run.showRemedy(cause) }
+func (c console) CanAnswer() bool                  { return cli.IsTerminal(c.run.env.In) }
+func (c console) HungUp() error                    { return c.run.env.HungUp() }
 
 // questions is the [repair.Operator] at a terminal.
 type questions struct{ run *repairRun }
@@ -67,8 +59,7 @@ func (o opener) OpenStored(ctx context.Context) (*cluster.Cluster, error) {
 	return clusterOf(o.env.StoredCluster(ctx, o.flags, o.env.Named))
 }
 
-func (o opener) OpenConfigured(name string, unwritten *config.Config) (*cluster.Cluster, error) {
-	o.env.Unwritten = cmp.Or(unwritten, o.env.Unwritten)
+func (o opener) OpenConfigured(name string) (*cluster.Cluster, error) {
 	return clusterOf(o.env.Target(name))
 }
 

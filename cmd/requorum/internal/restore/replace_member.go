@@ -29,7 +29,7 @@ and "requorum rollback" abandons the replacement.`,
 			}
 			f.Member = args[1]
 			env.OutliveHangup(t.Spool().Dir, t.Settings.Name)
-			return RunReplaceMember(cmd.Context(), env.App, t.Cluster, f, roleOf(env))
+			return RunReplaceMember(cmd.Context(), env.App, t.Cluster, f, Typed)
 		},
 	}
 	flags := cmd.Flags()

@@ -77,7 +77,7 @@ accepts the risk. After an interruption, repeat the same command.`,
 			if err != nil {
 				return err
 			}
-			return RunRestore(cmd.Context(), env.App, c, f.RestoreRequest, roleOf(env))
+			return RunRestore(cmd.Context(), env.App, c, f.RestoreRequest, Typed)
 		},
 	}
 	flags := cmd.Flags()

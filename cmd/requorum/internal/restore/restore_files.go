@@ -32,7 +32,7 @@ gets a configuration for kubeadm init.`,
 			if err != nil {
 				return err
 			}
-			return RunRestoreFiles(cmd.Context(), env.App, t.Cluster, f, roleOf(env))
+			return RunRestoreFiles(cmd.Context(), env.App, t.Cluster, f, Typed)
 		},
 	}
 	wiring.AddAt(cmd, &f.At)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
-	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/restore"
@@ -80,15 +79,4 @@ func isToldByRepair(settings *config.Cluster, report restore.Report) bool {
 	hasControlPlane := func(m config.Member) bool { return m.ServiceProperties().HasControlPlane }
 	return len(report.Gone) > 0 && slices.Equal(report.PartlyKinds, []string{"left_out"}) &&
 		!slices.ContainsFunc(settings.Members, hasControlPlane)
-}
-
-// roleOf returns the role of the running command.
-func roleOf(env *wiring.Env) Role {
-	switch {
-	case env.IsRebuilding:
-		return RebuildStep
-	case env.IsRemedy:
-		return Remedy
-	}
-	return Typed
 }

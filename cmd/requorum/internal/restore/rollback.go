@@ -13,6 +13,7 @@ import (
 
 func NewRollbackCommand(env *wiring.Env) *cobra.Command {
 	var f wiring.RestoreFlags
+	var r cluster.RollbackRequest
 	cmd := &cobra.Command{
 		Use:   "rollback [CLUSTER] [RUN]",
 		Short: "Undo a restore",
@@ -32,14 +33,14 @@ It needs a configuration. To undo restore --data-dir, stop etcd, and put the old
 			if err != nil {
 				return err
 			}
-			r := cluster.RollbackRequest{RestoreRequest: f.RestoreRequest, Run: strings.Join(args[1:], "")}
-			return RunRollback(cmd.Context(), env.App, c, r, roleOf(env))
+			r.RebuildRequest, r.Run = f.RebuildRequest, strings.Join(args[1:], "")
+			return RunRollback(cmd.Context(), env.App, c, r, Typed)
 		},
 	}
 	flags := cmd.Flags()
 	cli.AddPlan(cmd, &f.Plan, "show what would be done and change nothing")
-	flags.BoolVar(&f.DiscardWrites, "discard-writes", false, "give up what clients wrote to the new cluster")
-	flags.BoolVar(&f.WithoutHold, "without-hold", false,
+	flags.BoolVar(&r.DiscardWrites, "discard-writes", false, "give up what clients wrote to the new cluster")
+	flags.BoolVar(&r.WithoutHold, "without-hold", false,
 		"let etcd start on the old data dirs, although a replica that lacks rows may be promoted")
 	flags.StringVar(&f.As, "as", "", "undo the restore that built the cluster `NAME` from the backups of CLUSTER")
 	f.Add(cmd)

@@ -21,11 +21,6 @@ type Env struct {
 	*cluster.Session
 	Build Build
 
-	// Unwritten takes the place of the configuration file, for a plan that writes nothing. It is usually nil.
-	Unwritten *config.Config
-	// IsRebuilding means that a repair restores new machines, and states itself whether their clients are back.
-	IsRebuilding bool
-
 	diskWarnings *sync.Map // the notices of stores and the warnings of misplaced paths that were given, as keys
 }
 
@@ -43,15 +38,6 @@ func (env *Env) Clone() *Env {
 	own.App, own.Session = &a, env.For(terminal{&a})
 	own.CommandLine = terminal{&a}
 	return &own
-}
-
-// Borrow is [cluster.Session.Borrow]. lender is nil unless the command is a remedy.
-func (env *Env) Borrow(lender *Target) {
-	if env.IsRemedy = lender != nil; env.IsRemedy {
-		env.Session.Borrow(lender.Cluster)
-		env.ShareFailures(lender.App)
-		env.Unwritten, env.OfferInstead, env.IsRebuilding = lender.Unwritten, lender.OfferInstead, lender.IsRebuilding
-	}
 }
 
 // A Build describes this program. It is the JSON contract of version.
@@ -85,10 +71,6 @@ func (env *Env) Load() (*config.Config, error) {
 func (env *Env) LoadWhole() (*config.Config, error) { return env.loadBy(config.Load) }
 
 func (env *Env) loadBy(read func(string, func(string) (string, bool)) (*config.Config, error)) (*config.Config, error) {
-	if env.Unwritten != nil {
-		return env.Unwritten, nil
-	}
-
 	path, err := config.Find(env.ConfigFile)
 	if err != nil {
 		return nil, cli.SuggestStore(env.Flags, err)

@@ -33,7 +33,7 @@ func TestRun(t *testing.T) {
 		"a machine that answers is not given up":      {facts: silent, agrees: true, answers: true},
 	} {
 		applied := ""
-		result, err := Repair{
+		result, err := Loop{
 			Gather: func(_ context.Context, known Known) (diagnosis.Diagnosis, error) {
 				c.facts.Gone = known.Gone
 				return diagnosis.Find(c.facts), nil
@@ -61,7 +61,7 @@ func TestStoreReturnsDuringQuestion(t *testing.T) {
 	facts := diagnosis.Facts{Members: []diagnosis.Member{{Name: "m1", Answer: diagnosis.Serves}},
 		Deletion: &decide.Deletion{}}
 	facts.Stores.Unseen = []string{"store main does not answer"}
-	result, err := Repair{
+	result, err := Loop{
 		Gather: func(context.Context, Known) (diagnosis.Diagnosis, error) { return diagnosis.Find(facts), nil },
 		Show:   func(diagnosis.Cause) {},
 		Ask: func(context.Context, string) (bool, error) {
@@ -103,7 +103,7 @@ func TestShownRemedyIsApplied(t *testing.T) {
 	} {
 		c.facts.Cluster, c.facts.Hosts.Access = "dcs", diagnosis.HostsAsked
 		var shown, applied diagnosis.Remedy
-		result, err := Repair{
+		result, err := Loop{
 			Source:    diagnosis.Source{From: "file:old.db"},
 			Gone:      c.facts.Gone,
 			Gather:    func(context.Context, Known) (diagnosis.Diagnosis, error) { return diagnosis.Find(c.facts), nil },
