@@ -25,7 +25,7 @@ func TestRepeat(t *testing.T) {
 		{"backup c --user me:secret", "--unencrypted", "", "backup c --unencrypted --user me"},
 	} {
 		args := strings.Fields(tc.call)
-		cmd, rest, err := newRoot(&wiring.Env{App: &cli.App{}}).Find(args)
+		cmd, rest, err := newRoot(wiring.NewEnv(&cli.App{}, wiring.Build{})).Find(args)
 		if err != nil || cmd.ParseFlags(rest) != nil {
 			t.Fatal(tc.call, err)
 		}
@@ -41,7 +41,7 @@ func TestRepeat(t *testing.T) {
 func TestSuggestionsInheritFlags(t *testing.T) {
 	args := strings.Fields("restore-keys c --store bk --key /a --cert-key k.pem --user me:secret --identity-file id")
 	a := cli.New(args, cli.Streams{})
-	cmd, rest, err := newRoot(&wiring.Env{App: a}).Find(args)
+	cmd, rest, err := newRoot(wiring.NewEnv(a, wiring.Build{})).Find(args)
 	if err != nil || cmd.ParseFlags(rest) != nil {
 		t.Fatal(err)
 	}

@@ -36,7 +36,7 @@ func TestReferenceIsWhole(t *testing.T) {
 	if !ok {
 		t.Fatalf("%s has lost the line %q", reference, generated)
 	}
-	root := newRoot(&wiring.Env{App: &cli.App{}})
+	root := newRoot(wiring.NewEnv(&cli.App{}, wiring.Build{}))
 	var want strings.Builder
 	for _, shared := range sharedFlags {
 		want.WriteString("\n### " + shared.title + " flags\n" + flagTable + shared.usualRows(root))
@@ -233,7 +233,7 @@ func TestCommandsOfTheManual(t *testing.T) {
 		}
 		for _, c := range commands {
 			found++
-			root := newRoot(&wiring.Env{App: &cli.App{}})
+			root := newRoot(wiring.NewEnv(&cli.App{}, wiring.Build{}))
 			cmd, rest, err := root.Find(cli.MarkBarePrefix(root, argument.FindAllString(string(c[1]), -1)))
 			if err == nil {
 				err = cmd.ParseFlags(rest)

@@ -18,7 +18,7 @@ func TestHelpHasGroups(t *testing.T) {
 		"restore-keys": {"client certificate FILE\n      --cert-key "},
 		"serve":        {"\nTemporary files:\n      --spool-dir ", "\nGlobal Flags:\n  -c, ", "\n  -q, --quiet  "},
 	} {
-		root := newRoot(&wiring.Env{App: &cli.App{}})
+		root := newRoot(wiring.NewEnv(&cli.App{}, wiring.Build{}))
 		var out strings.Builder
 		root.SetOut(&out)
 		root.SetArgs([]string{verb, "--help"})

@@ -16,7 +16,7 @@ import (
 
 func TestHelpIsPlainAndFits(t *testing.T) {
 	private := regexp.MustCompile(`(?i)\b(ghost|gate|verdict|barrier|predict|stage|exchange)s?\b`)
-	for todo := []*cobra.Command{newRoot(&wiring.Env{App: &cli.App{}})}; len(todo) > 0; todo = append(todo[1:],
+	for todo := []*cobra.Command{newRoot(wiring.NewEnv(&cli.App{}, wiring.Build{}))}; len(todo) > 0; todo = append(todo[1:],
 		todo[0].Commands()...) {
 		var help strings.Builder
 		todo[0].SetOut(&help)
@@ -36,7 +36,7 @@ func TestShortHelpFitsOneScreen(t *testing.T) {
 	if lines := strings.Count(shortHelp, "\n"); lines > 40 || len(listed) < 8 || len(listed) > 12 {
 		t.Errorf("the help has %d lines and %d commands, want at most 40 and about ten", lines, len(listed))
 	}
-	root := newRoot(&wiring.Env{App: &cli.App{}})
+	root := newRoot(wiring.NewEnv(&cli.App{}, wiring.Build{}))
 	for _, match := range listed {
 		if cmd, _, _ := root.Find(match[1:]); cmd == root {
 			t.Errorf("the help lists %s, which is no command", match[1])
@@ -51,7 +51,7 @@ func TestEveryCommandIsListed(t *testing.T) {
 			t.Fatal(err)
 		}
 		text := strings.ReplaceAll(out.String(), `\-`, "-")
-		for _, cmd := range newRoot(&wiring.Env{App: &cli.App{}}).Commands() {
+		for _, cmd := range newRoot(wiring.NewEnv(&cli.App{}, wiring.Build{})).Commands() {
 			if !cmd.Hidden && !strings.Contains(text, fmt.Sprintf(form, cmd.Name())) {
 				t.Errorf("requorum %s lacks %s", call, cmd.Name())
 			}
@@ -70,5 +70,5 @@ func TestPlanIsDryRun(t *testing.T) {
 			check(sub)
 		}
 	}
-	check(newRoot(&wiring.Env{App: &cli.App{}}))
+	check(newRoot(wiring.NewEnv(&cli.App{}, wiring.Build{})))
 }

@@ -20,7 +20,7 @@ import (
 func reported(t *testing.T, err error) string {
 	var out strings.Builder
 	a := cli.New([]string{"restore", "dcs"}, cli.Streams{Err: &out})
-	cmd, _, _ := newRoot(&wiring.Env{App: a}).Find(a.Args)
+	cmd, _, _ := newRoot(wiring.NewEnv(a, wiring.Build{})).Find(a.Args)
 	a.Flags, a.Named = cmd.Flags(), "dcs"
 	_ = a.Finish(t.Context(), cmd, err) // which returns err
 	return strings.ReplaceAll(out.String(), message.QuoteCommand(os.Args[0]), "requorum")

@@ -61,7 +61,7 @@ func TestHelpOnlyNamesRareFlags(t *testing.T) {
 		if strings.Contains(help, "--fenced NAME") != isExplained || strings.Contains(help, "--help -v") == isExplained {
 			t.Errorf("whether %s explains --fenced must be %v:\n%s", call, isExplained, help)
 		}
-		restore, _, _ := newRoot(&wiring.Env{App: &cli.App{}}).Find([]string{"restore"})
+		restore, _, _ := newRoot(wiring.NewEnv(&cli.App{}, wiring.Build{})).Find([]string{"restore"})
 		restore.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			if !f.Hidden && !strings.Contains(help, "--"+f.Name) {
 				t.Errorf("%s lacks --%s", call, f.Name)
@@ -72,7 +72,7 @@ func TestHelpOnlyNamesRareFlags(t *testing.T) {
 
 func TestHelpFitsTheScreen(t *testing.T) {
 	calls := []string{"help", "help all"}
-	for _, cmd := range newRoot(&wiring.Env{App: &cli.App{}}).Commands() {
+	for _, cmd := range newRoot(wiring.NewEnv(&cli.App{}, wiring.Build{})).Commands() {
 		calls = append(calls, "help "+cmd.Name())
 	}
 

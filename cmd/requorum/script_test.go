@@ -130,7 +130,7 @@ func withClient(url string, f func(context.Context, *clientv3.Client) error) err
 
 // The help shows every command in a group, with what it does.
 func TestEveryCommandHasHelp(t *testing.T) {
-	root := newRoot(&wiring.Env{App: &cli.App{}})
+	root := newRoot(wiring.NewEnv(&cli.App{}, wiring.Build{}))
 	for _, cmd := range root.Commands() {
 		if cmd.Short == "" {
 			t.Errorf("%s has no help", cmd.Name())
