@@ -67,7 +67,7 @@ func addCommands(env *wiring.Env, root *cobra.Command) {
 		commands  []*cobra.Command
 	}{
 		{"restore", "Restore:", []*cobra.Command{
-			repair.NewRepairCommand(env, run), restore.NewRestoreCommand(env), restore.NewRollbackCommand(env),
+			repair.NewRepairCommand(env), restore.NewRestoreCommand(env), restore.NewRollbackCommand(env),
 			restore.NewReplaceMemberCommand(env), restore.NewDefragCommand(env), restore.NewRestoreFilesCommand(env),
 			restore.NewRunsCommand(env)}},
 		{"backups", "Backups:", []*cobra.Command{

@@ -40,7 +40,6 @@ type App struct {
 	said       *sync.Map                 // the warnings that were printed; can be nil
 	failures   *progress.PrintedFailures // can be nil
 	Named      string                    // the cluster that the command line names; can be empty
-	IsRemedy   bool                      // repair runs this command, and says itself what is left to do
 
 	// ListStored returns the clusters in the stores that the flags of a command name.
 	ListStored func(*cobra.Command) ([]string, error)

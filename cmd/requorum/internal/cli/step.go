@@ -34,7 +34,6 @@ func (a *App) BeginStep(s *Step) *App {
 	s.cmd, _, _ = a.root.Find(strings.Fields(s.Command.Verb)) // the verb is a constant of the program
 
 	own := *a
-	own.IsRemedy = true
 	own.step, own.said, own.inherited = s, new(sync.Map), nil
 	own.call = call{Args: s.words(a), Flags: s.flags(), Began: Now()}
 	own.ConfigFile, own.Named, own.isImplied = s.ConfigFile, s.Command.Args[0], false

@@ -77,7 +77,7 @@ and 10 if no past value is known.`,
 			} else {
 				f.Keys = append(f.Keys, args[1:]...)
 			}
-			f.again = UndoFlags(cmd.Flags())
+			f.again = undoFlags(cmd.Flags())
 			return RunRestoreKeys(cmd.Context(), env, f, args[0])
 		},
 	}
@@ -114,8 +114,8 @@ func isNoCluster(a *cli.App, cmd *cobra.Command, arg string) bool {
 	return (len(names) > 0 || cmd.Flags().Changed("from")) && !slices.Contains(names, arg)
 }
 
-// UndoFlags returns those of the given flags that the undo of restore-keys needs, too.
-func UndoFlags(given *pflag.FlagSet) (again []message.Flag) {
+// undoFlags returns those of the given flags that the undo of restore-keys needs, too.
+func undoFlags(given *pflag.FlagSet) (again []message.Flag) {
 	for _, name := range []string{"identity-file", "spool-dir", "allow-tmpfs-spool", "yes"} {
 		again = append(again, cli.FlagsOf("--"+name, given.Lookup(name))...)
 	}
@@ -140,7 +140,7 @@ func RunRestoreKeys(ctx context.Context, env *wiring.Env, f RestoreKeysFlags, na
 	if f.IsRedirected = f.from.Redirects(); f.IsRedirected {
 		f.again = append(f.again, message.Flag{Name: "--endpoints", Value: strings.Join(f.from.Endpoints, ",")})
 	}
-	return RestoreKeys(ctx, env, c.Cluster, f.KeysRequest, f.again)
+	return keysTerminal{Env: env, cluster: c.Cluster, request: f.KeysRequest, undoFlags: f.again}.run(ctx)
 }
 
 // findCluster returns the cluster that gets the keys.
@@ -159,12 +159,15 @@ func (f *RestoreKeysFlags) findCluster(ctx context.Context, env *wiring.Env, nam
 	return c, nil
 }
 
-// RestoreKeys runs [undelete.RestoreKeys] on the terminal, and prints its result. The command that undoes the writes
-// gets undoFlags.
-func RestoreKeys(ctx context.Context, env *wiring.Env, c *cluster.Cluster, r undelete.KeysRequest,
-	undoFlags []message.Flag) error {
-	t := keysTerminal{Env: env, cluster: c, request: r, undoFlags: undoFlags}
-	result, err := undelete.RestoreKeys(ctx, c, r, t)
+// RunKeysRemedy is restore-keys as a remedy of a repair, which lists only a few of the keys.
+func RunKeysRemedy(ctx context.Context, env *wiring.Env, c *cluster.Cluster, r undelete.KeysRequest) error {
+	t := keysTerminal{Env: env, cluster: c, request: r, undoFlags: undoFlags(env.Flags), isBrief: !env.IsDetailed()}
+	return t.run(ctx)
+}
+
+// run runs [undelete.RestoreKeys], and prints its result.
+func (t keysTerminal) run(ctx context.Context) error {
+	result, err := undelete.RestoreKeys(ctx, t.cluster, t.request, t)
 	if result == nil {
 		return err
 	}
@@ -172,7 +175,7 @@ func RestoreKeys(ctx context.Context, env *wiring.Env, c *cluster.Cluster, r und
 	if isInterrupted := err != nil && result.Saved != ""; isInterrupted {
 		t.PrintNote("to continue, repeat the command%s", describeRepetition(result))
 	}
-	if result.HasUncertainKeys && r.At != "" {
+	if result.HasUncertainKeys && t.request.At != "" {
 		t.PrintNote("the state that was asked for is not known for some keys: %s shows its revision; "+
 			"for the earlier state, give --at %s", t.spellLog(), result.Point.Ref())
 	}
@@ -187,7 +190,8 @@ type keysTerminal struct {
 	*wiring.Env
 	cluster   *cluster.Cluster
 	request   undelete.KeysRequest
-	undoFlags []message.Flag
+	undoFlags []message.Flag // for the command that undoes the writes
+	isBrief   bool
 }
 
 func (t keysTerminal) Confirm(ctx context.Context, p *undelete.KeysProposal) (bool, error) {

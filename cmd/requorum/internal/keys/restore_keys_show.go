@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/repair/undelete"
@@ -28,7 +27,7 @@ func (t keysTerminal) ShowProposal(p *undelete.KeysProposal) error {
 		}
 	}
 
-	if err := showSteps(t.App, plan.Steps, p.Action); err != nil {
+	if err := t.showSteps(plan.Steps, p.Action); err != nil {
 		return err
 	}
 	step, isOnlyWrite := t.onlyPut(p)
@@ -223,14 +222,14 @@ func (t keysTerminal) offerEarlierLines(key string) {
 }
 
 // showSteps shows the steps, unless only a program reads them.
-func showSteps(a *cli.App, steps []undelete.KeyStep, action undelete.WriteAction) error {
+func (t keysTerminal) showSteps(steps []undelete.KeyStep, action undelete.WriteAction) error {
 	switch {
-	case !a.JSON() && a.IsRemedy && !a.IsDetailed():
-		return showFewSteps(a.Out, steps)
-	case !a.JSON():
-		return undelete.ShowKeySteps(a.Out, steps)
+	case !t.JSON() && t.isBrief:
+		return showFewSteps(t.Out, steps)
+	case !t.JSON():
+		return undelete.ShowKeySteps(t.Out, steps)
 	case action == undelete.WriteIfConfirmed: // stdout gets the same as JSON at the end
-		return undelete.ShowKeySteps(a.Err, steps)
+		return undelete.ShowKeySteps(t.Err, steps)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/repair/undelete"
 )
@@ -36,7 +37,8 @@ func TestRemedyNamesItsWrites(t *testing.T) {
 	last.After = last.Before
 
 	var out strings.Builder
-	if err := showSteps(&cli.App{Out: &out, IsRemedy: true}, steps, undelete.WriteIfConfirmed); err != nil {
+	terminal := keysTerminal{Env: &wiring.Env{App: &cli.App{Out: &out}}, isBrief: true}
+	if err := terminal.showSteps(steps, undelete.WriteIfConfirmed); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"create     /app/0\n", "2 more keys", "overwrite  " + last.Key()} {

@@ -60,7 +60,7 @@ func runRemedy(ctx context.Context, env *wiring.Env, c *cluster.Cluster, remedy 
 	case defrag.Request:
 		return restore.RunDefrag(ctx, env.App, c, request)
 	case undelete.KeysRequest:
-		return keys.RestoreKeys(ctx, env, c, request, keys.UndoFlags(env.Flags))
+		return keys.RunKeysRemedy(ctx, env, c, request)
 	case cluster.BackupRequest:
 		if c.IsByFlags() { // backup takes no key, so its listings check no signature
 			c.Settings.Signers = nil

@@ -7,13 +7,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/repair"
 )
 
 // NewRepairCommand returns the command repair.
-func NewRepairCommand(env *wiring.Env, _ ...any) *cobra.Command {
+func NewRepairCommand(env *wiring.Env) *cobra.Command {
 	var request repair.Request
 	var source wiring.SourceFlags
 	cmd := &cobra.Command{

@@ -126,15 +126,13 @@ func describePassed(cfg *config.Config, depth setup.CheckDepth) string {
 type readinessTerminal struct {
 	*wiring.Env
 	showsAll bool // else only the remarks follow the verdict
+	isBrief  bool // a cluster that is ready is left out
 }
 
 func (t readinessTerminal) ShowReadiness(c *cluster.Cluster, r *diagnosis.Readiness) {
-	if t.JSON() || isBrief(t.App) && r.Ready {
+	if t.JSON() || t.isBrief && r.Ready {
 		return
 	}
 	message.SafeLinef(t.Prose(t.Out), "%s: %s", c.Settings.Name, r.Verdict())
 	t.PrintReadiness(c, r, t.showsAll)
 }
-
-// isBrief reports whether a command leaves out what needs no action, because it is a step of a repair.
-func isBrief(a *cli.App) bool { return a.IsRemedy && !a.IsDetailed() }

@@ -25,6 +25,8 @@ type initFlags struct {
 	dailyCheck         bool
 	pods               config.StatefulSet
 	dataDir, sshUser   string
+
+	isRemedy bool // of a repair, which names what is left to do
 }
 
 func NewInitCommand(env *wiring.Env) *cobra.Command {
@@ -105,16 +107,19 @@ func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) err
 		return err
 	}
 
-	t := initTerminal{readinessTerminal: readinessTerminal{Env: env}, flags: f}
+	t := initTerminal{readinessTerminal: readinessTerminal{Env: env, isBrief: f.isBrief(env)}, flags: f}
 	result, err := setup.Init(ctx, env.Session, f.request(env, name), t, t)
 	return initReport{InitResult: result, app: env.App, flags: f, mode: mode}.print(ctx, err)
 }
+
+// isBrief reports whether init leaves out what needs no action.
+func (f *initFlags) isBrief(env *wiring.Env) bool { return f.isRemedy && !env.IsDetailed() }
 
 // request returns what the flags ask for.
 func (f *initFlags) request(env *wiring.Env, name string) setup.InitRequest {
 	r := setup.InitRequest{Source: f.Source, File: env.ConfigFile, Name: name, Load: env.Load, Encrypt: f.encrypt,
 		DataDir: f.dataDir, SSHUser: f.sshUser, Cron: f.cron, DailyCheck: f.dailyCheck,
-		IsInteractive: cli.IsTerminal(env.In), IsBrief: isBrief(env.App)}
+		IsInteractive: cli.IsTerminal(env.In), IsBrief: f.isBrief(env)}
 	if f.pods.Name != "" {
 		r.StatefulSet = new(f.pods)
 	}

@@ -58,7 +58,7 @@ func (r initReport) print(ctx context.Context, err error) error {
 		err = cli.CodeError{Code: exitcode.Partly}
 	}
 
-	if !r.app.JSON() && !r.app.IsRemedy {
+	if !r.app.JSON() && !r.flags.isRemedy {
 		r.printNext()
 	}
 	if r.Unresolved != nil {
@@ -101,7 +101,7 @@ func (r initReport) printOutage() error {
 func (r initReport) printDailyCheck() {
 	switch {
 	case !r.DailyCheck.IsEnabled:
-	case r.app.IsRemedy:
+	case r.flags.isRemedy:
 		r.app.PrintNote("  ok  the daily check is enabled")
 	default:
 		r.app.PrintNote("the daily check is enabled")

@@ -57,7 +57,7 @@ func (t initTerminal) ChooseName(ctx context.Context, stored []names.StoredName)
 
 // ShareSecrets names each secret. --share-secrets answers the question.
 func (t initTerminal) ShareSecrets(ctx context.Context, receiver string, secrets []string) error {
-	if t.IsRemedy && t.flags.shareSecrets { // repair has named them in its question
+	if t.flags.isRemedy && t.flags.shareSecrets { // repair has named them in its question
 		return nil
 	}
 	fmt.Fprintf(t.Prose(t.Err), "%s needs:\n  %s\n", receiver, strings.Join(secrets, "\n  ")) // also with --quiet
@@ -107,7 +107,7 @@ func (t initTerminal) ShowCheck(r setup.CheckResult) {
 func (t initTerminal) ShowBackup(name string, b setup.FirstBackup) {
 	switch {
 	case t.JSON():
-	case t.IsRemedy && b.IsByService && b.Failure == nil:
+	case t.flags.isRemedy && b.IsByService && b.Failure == nil:
 		t.PrintNote("  ok  the service runs, and has taken backup %s", b.ID)
 		return
 	case b.IsEarlier:
