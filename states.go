@@ -8,6 +8,7 @@ import (
 	"iter"
 
 	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/states"
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/message"
@@ -44,7 +45,7 @@ func (c *Cluster) Get(ctx context.Context, key string, o GetOptions) iter.Seq2[K
 	return func(yield func(KeyValue, error) bool) {
 		err := c.call(ctx, cluster.Reader, func(ctx context.Context, opened *cluster.Cluster) error {
 			opened.Session.UsesInventory = true
-			past, err := opened.Get(ctx, cluster.GetRequest{Keys: selected, At: o.At})
+			past, err := states.Get(ctx, opened, states.GetRequest{Keys: selected, At: o.At})
 			if err != nil {
 				return err
 			}
@@ -57,7 +58,7 @@ func (c *Cluster) Get(ctx context.Context, key string, o GetOptions) iter.Seq2[K
 	}
 }
 
-func yieldKeys(past *cluster.PastKeys, yield func(KeyValue, error) bool) error {
+func yieldKeys(past *states.PastKeys, yield func(KeyValue, error) bool) error {
 	for k, err := range past.All {
 		if err != nil {
 			return err

@@ -36,7 +36,7 @@ func (c *Cluster) Backup(ctx context.Context, r BackupRequest) (backup.Result, e
 	if err := c.RequireName(ctx); err != nil {
 		return backup.Result{}, err
 	}
-	ctx = c.WaitWhileBusy(ctx)
+	ctx = c.waitWhileBusy(ctx)
 	repo, err := c.Repository(ctx)
 	if err != nil {
 		return backup.Result{}, err
@@ -62,7 +62,7 @@ func (c *Cluster) PlanBackup(ctx context.Context) (plan BackupPlan, err error) {
 	if err := c.RequireName(ctx); err != nil {
 		return plan, err
 	}
-	ctx = c.WaitWhileBusy(ctx)
+	ctx = c.waitWhileBusy(ctx)
 	repo, err := c.Repository(ctx)
 	if err != nil {
 		return plan, err

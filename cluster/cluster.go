@@ -50,7 +50,7 @@ type Cluster struct {
 	urls            []string        // of the stores, if a Source describes the cluster; nil: a configuration does
 	isNameless      bool            // a Source describes the cluster, with neither a name nor a path
 	alsoChosen      []string        // see Choosing
-	configuredQueue archive.Queue   // see UseConfiguredQueue
+	configuredQueue archive.Queue   // see useConfiguredQueue
 	kept            *keptRepository // see WithOneRepository
 	given           *given          // see OpenRepository; usually nil
 }
@@ -120,9 +120,9 @@ func (c *Cluster) WithPods() *Cluster {
 	return c
 }
 
-// WaitWhileBusy returns a context in which a busy store is asked again for as long as a scheduled run may take. A
+// waitWhileBusy returns a context in which a busy store is asked again for as long as a scheduled run may take. A
 // person can stop the command earlier.
-func (c *Cluster) WaitWhileBusy(ctx context.Context) context.Context {
+func (c *Cluster) waitWhileBusy(ctx context.Context) context.Context {
 	limit := time.Duration(c.Settings.Schedules.Deadline)
 	return storage.WhileBusy(ctx, limit, func(err error) { c.Note("%v: asked again for up to %s", err, limit) })
 }
@@ -150,15 +150,15 @@ func (c *Cluster) Repository(ctx context.Context) (_ *repository.Repository, err
 }
 
 func (c *Cluster) openRepository(ctx context.Context) (*repository.Repository, error) {
-	o, err := c.RepositoryOptions(ctx)
+	o, err := c.repositoryOptions(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return repository.New(o)
 }
 
-// RepositoryOptions opens the stores of the cluster, and returns them with its keys and signers.
-func (c *Cluster) RepositoryOptions(ctx context.Context) (repository.Options, error) {
+// repositoryOptions opens the stores of the cluster, and returns them with its keys and signers.
+func (c *Cluster) repositoryOptions(ctx context.Context) (repository.Options, error) {
 	if c.given != nil {
 		return c.given.repositoryOptions(names.FindEncrypted(c.Dial)), nil
 	}

@@ -11,9 +11,9 @@ import (
 // This file is about a call by flags on a machine whose configuration has the same backups. The call takes no setting
 // from it, but its keys and its queue belong to these backups.
 
-// ConfiguredHere returns the cluster in the configuration of this machine whose backups the flags of t name. It returns
+// configuredHere returns the cluster in the configuration of this machine whose backups the flags of t name. It returns
 // nil if there is no such cluster, or if c has no flags.
-func (c *Cluster) ConfiguredHere() *Cluster {
+func (c *Cluster) configuredHere() *Cluster {
 	if !c.IsByFlags() {
 		return nil
 	}
@@ -37,16 +37,16 @@ func (c *Cluster) ConfiguredHere() *Cluster {
 // SignerHere is like [ConfiguredHere], but also returns nil unless this user can sign with that configuration. Flags
 // cannot sign.
 func (c *Cluster) SignerHere() *Cluster {
-	configured := c.ConfiguredHere()
+	configured := c.configuredHere()
 	if configured == nil || len(configured.Settings.Signers) == 0 || configured.Settings.CannotSign() {
 		return nil
 	}
 	return configured
 }
 
-// UseConfiguredQueue makes a call by flags read the changes that the service of this machine could not store yet. If
+// useConfiguredQueue makes a call by flags read the changes that the service of this machine could not store yet. If
 // the configuration is not found, as in another directory, its spool is probably the default, too.
-func (c *Cluster) UseConfiguredQueue(ctx context.Context) {
+func (c *Cluster) useConfiguredQueue(ctx context.Context) {
 	if !c.IsByFlags() || c.Queue().HasChanges(ctx) {
 		return
 	}
@@ -58,7 +58,7 @@ func (c *Cluster) UseConfiguredQueue(ctx context.Context) {
 
 // queueOfService returns the queue of [ConfiguredHere], or else the one in a spool that the service probably has.
 func (c *Cluster) queueOfService(likelySpool string) archive.Queue {
-	if configured := c.ConfiguredHere(); configured != nil {
+	if configured := c.configuredHere(); configured != nil {
 		return configured.Queue()
 	}
 	return archive.QueueIn(likelySpool, c.Settings.Name)

@@ -38,7 +38,7 @@ func (c *Cluster) Copy(ctx context.Context, r CopyRequest) (*CopyResult, error) 
 	if err := c.refuseOtherStore(r.To); err != nil {
 		return nil, err
 	}
-	ctx = c.WaitWhileBusy(ctx)
+	ctx = c.waitWhileBusy(ctx)
 	repo, err := c.Repository(ctx)
 	if err != nil {
 		return nil, err

@@ -40,7 +40,7 @@ func (c *Cluster) Expire(ctx context.Context, r ExpireRequest, op ExpireOperator
 	if err != nil {
 		return nil, err
 	}
-	if err := c.RefuseConfigured(ctx, repo, new(backup.RetentionOwner)); err != nil {
+	if err := c.refuseConfigured(ctx, repo, new(backup.RetentionOwner)); err != nil {
 		return nil, err
 	}
 	if others := c.AdviseOtherClusters(ctx); others != "" {

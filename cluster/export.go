@@ -69,7 +69,7 @@ func (c *Cluster) exportPrepared(ctx context.Context, repo *repository.Repositor
 	if o.Agents, err = c.AllAgents(); err != nil {
 		return nil, err
 	}
-	if o.AgentOptions, err = c.RestoredAgents(&r.Answers); err != nil {
+	if o.AgentOptions, err = c.restoredAgents(&r.Answers); err != nil {
 		return nil, err
 	}
 	done, err := datadir.Export(ctx, finder, point, r.File, o)

@@ -32,7 +32,7 @@ func (s *Session) OpenRepository(repo *repository.Repository, conn etcd.Options,
 	return &Cluster{Session: s, Config: cfg, Settings: cl, urls: []string{}, given: &given{repo, conn}}, nil
 }
 
-// repositoryOptions is [Cluster.RepositoryOptions]. A store of an unknown type counts as a bucket.
+// repositoryOptions is [Cluster.repositoryOptions]. A store of an unknown type counts as a bucket.
 func (g *given) repositoryOptions(find repository.EncryptedFinder) repository.Options {
 	o := g.repo.Options()
 	o.FindEncrypted, o.Buckets = find, nil

@@ -81,6 +81,6 @@ func (c *Cluster) ImportOptions(ctx context.Context) (o backup.TakeOptions, err 
 func (c *Cluster) SafetyCopyPlaces(ctx context.Context) (places backup.SafetyCopyPlaces, err error) {
 	places.Take = backup.TakeOptions{Cluster: c.Settings.Name, Spool: c.Spool(), Command: c.Command(),
 		Version: c.Session.Version, Host: Hostname(), User: DescribeUser()}
-	places.Stores, err = c.RepositoryOptions(ctx)
+	places.Stores, err = c.repositoryOptions(ctx)
 	return places, err
 }

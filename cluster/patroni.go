@@ -44,8 +44,8 @@ func (f *scopeFlags) validate() error {
 	return nil
 }
 
-// RestoredAgents returns how the keys of agents are restored. With --empty, it also makes the empty cluster the source.
-func (c *Cluster) RestoredAgents(f *RestoreRequest) (o agents.Options, err error) {
+// restoredAgents returns how the keys of agents are restored. With --empty, it also makes the empty cluster the source.
+func (c *Cluster) restoredAgents(f *RestoreRequest) (o agents.Options, err error) {
 	o = agents.Options{KeepPrefixes: Prefixes(c.Settings.KeepLeased), KeepLeased: f.KeepLeased, DropLeased: f.DropLeased,
 		PatroniSync: f.PatroniSync, OpenPaused: f.OpenPaused, AcceptUnverified: f.AcceptUnverified,
 		Gone: f.Gone, Elsewhere: f.elsewhere != nil}

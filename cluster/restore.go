@@ -48,7 +48,7 @@ func (c *Cluster) Restore(ctx context.Context, r RestoreRequest, op RestoreOpera
 		return result, err
 	}
 
-	result.Report, err = run.restorer.Run(run.target.WaitWhileBusy(ctx), run.request)
+	result.Report, err = run.restorer.Run(run.target.waitWhileBusy(ctx), run.request)
 	if result.Report.OK && r.Members != "" {
 		c.Note("%s is not configured yet: add it to the configuration, with the members of %s and stores: [%s], "+
 			"so that it is backed up from now on", r.As, r.Members, strings.Join(run.target.Settings.Stores, ", "))
@@ -86,7 +86,7 @@ func (c *Cluster) Rollback(ctx context.Context, r RollbackRequest, op RestoreOpe
 // ReplaceMember replaces one lost member while the others serve, as [restore.Restorer.ReplaceMember] does.
 func (c *Cluster) ReplaceMember(ctx context.Context, r ReplaceRequest, op RestoreOperator) (result RunResult,
 	err error) {
-	if err := c.RefuseUnknownMember(r.Member, r.Member); err != nil {
+	if err := c.refuseUnknownMember(r.Member, r.Member); err != nil {
 		return result, err
 	}
 	if r.ReplaceHealthy != "" && r.ReplaceHealthy != r.Member {
@@ -114,7 +114,7 @@ func (c *Cluster) ReplaceMember(ctx context.Context, r ReplaceRequest, op Restor
 // prepareRestore prepares a restore or a rollback. Its target is c, or the cluster of As.
 func (c *Cluster) prepareRestore(ctx context.Context, r RestoreRequest, op RestoreOperator) (*preparedRun, error) {
 	if c.IsByFlags() {
-		return nil, c.RefuseWithoutHosts()
+		return nil, c.refuseWithoutHosts()
 	}
 	target, err := c.elsewhere(ctx, &r)
 	if err != nil {

@@ -31,7 +31,7 @@ func (c *Cluster) elsewhere(ctx context.Context, f *RestoreRequest) (*Cluster, e
 	f.elsewhere = &restore.Elsewhere{Cluster: c.Settings.Name, Repository: repo, Flags: []string{"--as", f.As},
 		Connect: func() (*etcd.Client, error) { return c.Dial() }, Members: c.MemberHosts}
 	if name, ok := strings.CutPrefix(f.From, "survivor:"); ok && name != "" {
-		if err := c.RefuseUnknownMember("--from "+f.From, name); err != nil {
+		if err := c.refuseUnknownMember("--from "+f.From, name); err != nil {
 			return nil, err
 		}
 	}

@@ -37,7 +37,7 @@ func (c *Cluster) CheckGone(ctx context.Context, gone []string) error {
 		return nil
 	}
 	for _, name := range gone {
-		if err := c.RefuseUnknownMember("--gone "+name, name); err != nil {
+		if err := c.refuseUnknownMember("--gone "+name, name); err != nil {
 			return err
 		}
 	}

@@ -66,7 +66,7 @@ func (c *Cluster) RestoreDataDir(ctx context.Context, r DataDirRequest, op DataD
 
 	ctx, end := WaitOnce(ctx)
 	defer end()
-	c.UseConfiguredQueue(ctx)
+	c.useConfiguredQueue(ctx)
 	r.At, r.checksLaterWrites = r.point(), true
 	o, err := c.hostlessOptions(ctx, r.RestoreRequest, op)
 	if err != nil {
@@ -82,7 +82,7 @@ func (c *Cluster) RestoreDataDir(ctx context.Context, r DataDirRequest, op DataD
 		first.FileDir = c.chooseDecisionDir(r.DataDir)
 	}
 
-	result, err := datadir.Begin(c.WaitWhileBusy(ctx), o, first)
+	result, err := datadir.Begin(c.waitWhileBusy(ctx), o, first)
 	if err == nil || errors.Is(err, errOnlyPlanned) {
 		return result, nil
 	}

@@ -32,7 +32,7 @@ func (c *Cluster) FindMissingKey(ctx context.Context) (flag message.Flag, isMiss
 		return flag, false
 	}
 
-	configured := c.ConfiguredHere()
+	configured := c.configuredHere()
 	if configured == nil || unix.Access(string(configured.Settings.IdentityFile), unix.R_OK) != nil {
 		return KeyFlag, true
 	}

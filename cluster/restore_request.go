@@ -106,7 +106,7 @@ func (c *Cluster) ValidateRestore(f RestoreRequest) error {
 		return message.Usage("--replace-healthy %s: the cluster to restore is %s", f.ReplaceHealthy, c.Settings.Name)
 	}
 	for _, name := range f.Without {
-		if err := c.RefuseUnknownMember("--without "+name, name); err != nil {
+		if err := c.refuseUnknownMember("--without "+name, name); err != nil {
 			return err
 		}
 	}
@@ -122,7 +122,7 @@ func (c *Cluster) validateSource(f RestoreRequest) error {
 		return message.Usage("--from %s: expected store, store:NAME, survivor:MEMBER or file:PATH", f.From)
 	case f.elsewhere != nil: // the source belongs to another cluster
 	case kind == "survivor":
-		if err := c.RefuseUnknownMember("--from "+f.From, name); err != nil {
+		if err := c.refuseUnknownMember("--from "+f.From, name); err != nil {
 			return err
 		}
 	case kind == "store" && !slices.Contains(c.Settings.Stores, name):
@@ -148,11 +148,11 @@ func (c *Cluster) refuseWithoutMembers() error {
 	if c.Restorable() || c.NoPods != nil {
 		return c.NoPods
 	}
-	return c.RefuseWithoutHosts()
+	return c.refuseWithoutHosts()
 }
 
-// RefuseWithoutHosts returns the error for a cluster without members. It offers the restore that needs no hosts.
-func (c *Cluster) RefuseWithoutHosts() error {
+// refuseWithoutHosts returns the error for a cluster without members. It offers the restore that needs no hosts.
+func (c *Cluster) refuseWithoutHosts() error {
 	restore := message.Run("restore", c.Settings.Name)
 	if c.IsByFlags() {
 		return RefuseWithoutDataDir(restore)
@@ -177,8 +177,8 @@ func RefuseWithoutDataDir(restore message.Choice) error {
 	}
 }
 
-// RefuseUnknownMember returns an error if the cluster has no member with that name. arg is the flag or argument.
-func (c *Cluster) RefuseUnknownMember(arg, name string) error {
+// refuseUnknownMember returns an error if the cluster has no member with that name. arg is the flag or argument.
+func (c *Cluster) refuseUnknownMember(arg, name string) error {
 	if err := c.refuseWithoutMembers(); err != nil {
 		return err
 	}

@@ -38,9 +38,9 @@ func RefusePlainText(err error) agents.Refusal {
 		Risk: "stored unencrypted, everything in etcd can be read by whoever reads the store"}
 }
 
-// RefuseConfigured rejects flags for a cluster whose backups are signed or come from a configuration file. An error
+// refuseConfigured rejects flags for a cluster whose backups are signed or come from a configuration file. An error
 // that is no refusal means that this is unknown.
-func (c *Cluster) RefuseConfigured(ctx context.Context, repo *repository.Repository, owner *backup.RetentionOwner) error {
+func (c *Cluster) refuseConfigured(ctx context.Context, repo *repository.Repository, owner *backup.RetentionOwner) error {
 	if !c.IsByFlags() {
 		return nil
 	}

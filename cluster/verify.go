@@ -57,7 +57,7 @@ func (c *Cluster) Verify(ctx context.Context, r VerifyRequest, op VerifyOperator
 	if err := r.Validate(); err != nil {
 		return result, err
 	}
-	ctx = c.WaitWhileBusy(ctx)
+	ctx = c.waitWhileBusy(ctx)
 	repo, err := c.Repository(ctx)
 	if err != nil {
 		return result, err

@@ -18,7 +18,7 @@ import (
 
 // OpenPlace opens the stores of c.
 func (c *Cluster) OpenPlace(ctx context.Context) (names.Place, error) {
-	o, err := c.RepositoryOptions(ctx)
+	o, err := c.repositoryOptions(ctx)
 	return names.Place{Stores: o.Stores, Path: c.Settings.Path}, err
 }
 
@@ -73,7 +73,7 @@ var ErrAdopted = errors.New("a configuration now keeps these backups, so this jo
 // RefuseUnlessAdopted is [RefuseConfigured], but returns [ErrAdopted] if flags have taken the oldest backup.
 func (c *Cluster) RefuseUnlessAdopted(ctx context.Context, repo *repository.Repository,
 	owner *backup.RetentionOwner) error {
-	refusal := c.RefuseConfigured(ctx, repo, owner)
+	refusal := c.refuseConfigured(ctx, repo, owner)
 	if !errors.As(refusal, new(agents.Refusal)) {
 		return refusal
 	}

@@ -45,14 +45,14 @@ snapshot. The snapshot must come from this cluster, and be newer than the last b
 				return message.Usage("--from-file takes neither --prove nor --plan; import --plan checks a file")
 			}
 			from.NeedsNoEtcd = r.File != ""
-			c, err := env.TargetOr(&from, strings.Join(args, ""))
+			c, err := env.Cluster(&from, strings.Join(args, ""))
 			if err != nil {
 				return err
 			}
 			if dryRun {
-				return planBackup(cmd.Context(), env, c.Cluster)
+				return planBackup(cmd.Context(), env, c)
 			}
-			return RunBackup(cmd.Context(), env, c.Cluster, r)
+			return RunBackup(cmd.Context(), env, c, r)
 		},
 	}
 	from.AddEndpoints(cmd)

@@ -47,7 +47,7 @@ Unencrypted backups need --unencrypted if they are the first in a bucket, or if 
 }
 
 func runCopy(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, name string, r cluster.CopyRequest) error {
-	c, err := env.TargetOr(from, name)
+	c, err := env.Cluster(from, name)
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func runCopy(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, nam
 		return err
 	}
 
-	showCopyDetails(env.App, c.Cluster, r, result)
+	showCopyDetails(env.App, c, r, result)
 	missing, copied := len(result.Missing), len(result.Copied)
 	switch {
 	case result.Plain > 0 && missing == 0: // the error is the result

@@ -59,11 +59,11 @@ that file instead.`,
 
 func runExpire(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, name string,
 	r cluster.ExpireRequest) error {
-	c, err := env.TargetOr(from, name)
+	c, err := env.Cluster(from, name)
 	if err != nil {
 		return err
 	}
-	report, err := c.Expire(ctx, r, expireTerminal{env, c.Cluster})
+	report, err := c.Expire(ctx, r, expireTerminal{env, c})
 	switch {
 	case report == nil:
 		return err

@@ -66,7 +66,7 @@ func runExport(ctx context.Context, env *wiring.Env, f exportFlags, name string)
 	if !f.Prepared && len(f.answers.KeepLeased)+len(f.answers.DropLeased)+len(f.answers.AcceptUnverified) > 0 {
 		return message.Usage("--keep-leased, --drop-leased and --accept-unverified need --prepared")
 	}
-	c, err := env.TargetOr(&f.from, name)
+	c, err := env.Cluster(&f.from, name)
 	if err != nil {
 		return err
 	}

@@ -39,7 +39,7 @@ another program, use backup --from-file.`,
 }
 
 func runImport(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, name, path string) error {
-	c, err := env.TargetOr(from, name)
+	c, err := env.Cluster(from, name)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func runImport(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, n
 }
 
 func planImport(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, name, path string) error {
-	c, err := wiring.TargetOrStoreless(env, from, name)
+	c, err := wiring.ClusterOrStoreless(env, from, name)
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ type keptBackup struct {
 }
 
 func runKeep(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, name string, r cluster.KeepRequest) error {
-	c, err := env.TargetOr(from, name)
+	c, err := env.Cluster(from, name)
 	if err != nil {
 		return err
 	}

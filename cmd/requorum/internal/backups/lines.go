@@ -49,7 +49,7 @@ type knownLine struct {
 }
 
 func runLines(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, name string) error {
-	c, err := env.TargetOr(from, name)
+	c, err := env.Cluster(from, name)
 	if err != nil {
 		return err
 	}
@@ -95,11 +95,11 @@ func defineChange(env *wiring.Env, change func(check.Target, context.Context, st
 
 	cmd.Args = env.ExactArgs("CLUSTER", "LINE")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := env.TargetOr(&from, args[0])
+		c, err := env.Cluster(&from, args[0])
 		if err != nil {
 			return err
 		}
-		result, err := change(check.TargetOf(c.Cluster), cmd.Context(), args[1])
+		result, err := change(check.TargetOf(c), cmd.Context(), args[1])
 		if errors.Is(err, check.ErrNoLine) {
 			return message.Usage("cluster %s has no line %s: %s shows them", c.Settings.Name, args[1],
 				env.Mention("lines", c.Settings.Name))

@@ -29,13 +29,9 @@ func NewListCommand(env *wiring.Env) *cobra.Command {
 marked as expiring. --ranges lists the revisions to which restore --at can return.`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			targets, err := env.Targets(&from, args)
+			clusters, err := env.Clusters(&from, args)
 			if err != nil {
 				return err
-			}
-			var clusters []*cluster.Cluster
-			for _, t := range targets {
-				clusters = append(clusters, t.Cluster)
 			}
 			if ranges {
 				return listRanges(cmd.Context(), env.App, clusters)

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/states"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/message"
@@ -48,21 +48,21 @@ ID is an id or a unique prefix of one, "latest" (the default), a revision, or a 
 }
 
 func runShow(ctx context.Context, env *wiring.Env, f showFlags, name, ref string) error {
-	c, err := env.TargetToRead(&f.from, name)
+	c, err := env.ClusterToRead(&f.from, name)
 	switch {
 	case err != nil:
 		return err
 	case c.File != nil && ref != "latest":
 		return message.Usage("either %s or --from", ref)
 	case c.File != nil && f.sizes:
-		return showSizes(ctx, env.App, c.Cluster, "")
+		return showSizes(ctx, env.App, c, "")
 	case c.File != nil:
-		return showFile(ctx, env.App, c.Cluster)
+		return showFile(ctx, env.App, c)
 	case f.sizes:
-		return showSizes(ctx, env.App, c.Cluster, ref)
+		return showSizes(ctx, env.App, c, ref)
 	}
 
-	d, err := c.Describe(ctx, cluster.DescribeRequest{Backup: ref, Values: f.values})
+	d, err := states.Describe(ctx, c, states.DescribeRequest{Backup: ref, Values: f.values})
 	if err != nil {
 		return err
 	}

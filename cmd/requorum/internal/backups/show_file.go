@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/states"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
@@ -26,7 +27,7 @@ type shownFile struct {
 
 // showFile prints what the snapshot file of a cluster contains.
 func showFile(ctx context.Context, a *cli.App, c *cluster.Cluster) error {
-	r, err := c.DescribeFile(ctx)
+	r, err := states.DescribeFile(ctx, c)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/states"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/message"
@@ -22,7 +23,7 @@ type backupSizes struct {
 
 // showSizes prints what fills a backup, or the snapshot file of a cluster.
 func showSizes(ctx context.Context, a *cli.App, c *cluster.Cluster, ref string) error {
-	measured, err := c.Measure(ctx, ref)
+	measured, err := states.Measure(ctx, c, ref)
 	if err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func runVerify(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, n
 	if err := r.Validate(); err != nil {
 		return err
 	}
-	c, err := env.TargetOr(from, name)
+	c, err := env.Cluster(from, name)
 	if err != nil {
 		return err
 	}

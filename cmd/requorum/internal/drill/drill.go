@@ -90,11 +90,10 @@ func runDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, na
 	if err != nil {
 		return err
 	}
-	t, err := env.TargetOr(from, name)
+	c, err := env.Cluster(from, name)
 	if err != nil {
 		return err
 	}
-	c := t.Cluster
 
 	r := cluster.DrillRequest{At: f.at, LostAt: lostAt, Compare: f.compare, Plan: f.dryRun,
 		Checks: check.ForDrill{Cluster: c}, Progress: env.Reporter}
@@ -107,7 +106,7 @@ func runDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, na
 	case f.live && f.dryRun:
 		return showPlannedLive(ctx, env, c)
 	case f.live:
-		report, err = c.LiveDrill(ctx, r, liveOperator{t: t, confirmed: f.confirm})
+		report, err = c.LiveDrill(ctx, r, liveOperator{env: env, cluster: c, confirmed: f.confirm})
 	default:
 		env.Reporter.EnterSandbox()
 		if report, err = c.Drill(ctx, r); f.dryRun && err == nil {

@@ -42,12 +42,13 @@ func writeLiveEffects(w io.Writer, checks []message.Finding) {
 
 // liveOperator is the [cluster.LiveDrillOperator] at a terminal. --yes does not answer its question.
 type liveOperator struct {
-	t         *wiring.Target
+	env       *wiring.Env
+	cluster   *cluster.Cluster
 	confirmed string // the value of --confirm
 }
 
 func (o liveOperator) ConfirmedName() (string, error) {
-	if name := o.t.Settings.Name; o.confirmed == "" && !cli.IsTerminal(o.t.In) {
+	if name := o.cluster.Settings.Name; o.confirmed == "" && !cli.IsTerminal(o.env.In) {
 		return "", message.Usage("a live drill stops etcd on every member of %s and must be confirmed: there is no "+
 			"terminal to ask on, so give --confirm %s", name, name)
 	}
@@ -55,21 +56,21 @@ func (o liveOperator) ConfirmedName() (string, error) {
 }
 
 func (o liveOperator) Begin() {
-	o.t.OutliveHangup(o.t.Spool().Dir, o.t.Settings.Name)
-	o.t.SayAsking()
+	o.env.OutliveHangup(o.cluster.Spool().Dir, o.cluster.Settings.Name)
+	o.cluster.SayAsking()
 	if o.confirmed != "" {
-		o.t.PrintNote("%s", liveEffects)
+		o.env.PrintNote("%s", liveEffects)
 	}
 }
 
 // Confirm shows the plan of a live drill, and asks for the name of the cluster.
 func (o liveOperator) Confirm(ctx context.Context, plan restore.Plan) (yes bool, err error) {
-	o.t.Reporter.Aside(func() {
-		w := o.t.Prose(o.t.Err)
+	o.env.Reporter.Aside(func() {
+		w := o.env.Prose(o.env.Err)
 		message.SafeLinef(w, "A live drill of %s stops etcd on all members, and restores them from backup %s and the "+
 			"later writes.", plan.Cluster, plan.Source.ID)
 		writeLiveEffects(w, plan.Checks)
-		yes, err = o.t.AskName(ctx)
+		yes, err = o.env.AskName(ctx, o.cluster.Settings.Name)
 	})
 	return yes, err
 }

@@ -49,13 +49,13 @@ func NewDrillsCommand(env *wiring.Env) *cobra.Command {
 }
 
 func runDrills(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, args []string, count int) error {
-	targets, err := env.Targets(from, args)
+	clusters, err := env.Clusters(from, args)
 	if err != nil {
 		return err
 	}
 	all := []clusterDrills{}
 	var storeErr error
-	for _, t := range targets {
+	for _, t := range clusters {
 		repo, err := t.Repository(ctx)
 		if err != nil {
 			return err

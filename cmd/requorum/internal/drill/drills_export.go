@@ -34,11 +34,11 @@ names as in the store.`,
 
 // exportDrill writes the files of a report to dir, and prints their paths.
 func exportDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, args []string, dir string) error {
-	t, err := env.TargetOr(from, args[0])
+	c, err := env.Cluster(from, args[0])
 	if err != nil {
 		return err
 	}
-	all, err := storedDrills(ctx, t)
+	all, err := storedDrills(ctx, c)
 	if err != nil && len(all) == 0 {
 		return err
 	}

@@ -52,13 +52,13 @@ func drillsOfQuarter(ctx context.Context, env *wiring.Env, from *wiring.SourceFl
 	if err != nil {
 		return message.Usage("%v", err)
 	}
-	targets, err := env.Targets(from, nil)
+	clusters, err := env.Clusters(from, nil)
 	if err != nil {
 		return err
 	}
 	var storeErr error
 	keyFile := ""
-	for _, t := range targets {
+	for _, t := range clusters {
 		repo, err := t.Repository(ctx)
 		if err != nil {
 			return err
@@ -66,7 +66,7 @@ func drillsOfQuarter(ctx context.Context, env *wiring.Env, from *wiring.SourceFl
 		past, err := drills.Trend(ctx, repo, 0)
 		storeErr = errors.Join(storeErr, err)
 		quarter.Add(t.Settings.Name, past, err)
-		quarter.AddReadiness(check.CurrentReadiness(ctx, t.Cluster, repo))
+		quarter.AddReadiness(check.CurrentReadiness(ctx, t, repo))
 		keyFile = cmp.Or(keyFile, string(t.Settings.DrillSigning))
 	}
 	partly := env.WarnUnread(storeErr)

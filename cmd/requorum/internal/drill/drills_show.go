@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/drills"
@@ -40,34 +41,34 @@ or latest. With --html it also writes the page of the report, for a browser.`,
 // storedDrill is a drill with the cluster and the repository that it belongs to.
 type storedDrill struct {
 	repository.StoredDrill
-	of   *wiring.Target
+	of   *cluster.Cluster
 	repo *repository.Repository
 }
 
 // storedDrills returns the drills of a cluster, the oldest first, also if some stores do not answer.
-func storedDrills(ctx context.Context, t *wiring.Target) ([]storedDrill, error) {
-	repo, err := t.Repository(ctx)
+func storedDrills(ctx context.Context, c *cluster.Cluster) ([]storedDrill, error) {
+	repo, err := c.Repository(ctx)
 	if err != nil {
 		return nil, err
 	}
 	all, err := repo.Drills(ctx)
 	var found []storedDrill
 	for _, d := range all {
-		found = append(found, storedDrill{d, t, repo})
+		found = append(found, storedDrill{d, c, repo})
 	}
 	return found, err
 }
 
 // findDrill returns the drill of any cluster to which ref refers. An error of a store counts only if no drill is found.
 func findDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ref string) (storedDrill, error) {
-	targets, err := env.Targets(from, nil)
+	clusters, err := env.Clusters(from, nil)
 	if err != nil {
 		return storedDrill{}, err
 	}
 	var found []storedDrill
 	var storeErr error
-	for _, t := range targets {
-		all, err := storedDrills(ctx, t)
+	for _, c := range clusters {
+		all, err := storedDrills(ctx, c)
 		found, storeErr = append(found, all...), errors.Join(storeErr, err)
 	}
 	one, err := pickDrill(env.App, found, ref)
@@ -101,7 +102,7 @@ func showStoredDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFl
 	if f := report.Failure; f != nil && !message.IsOwnCommand(f.Try) { // any writer of the store can have changed it
 		f.Try = message.QuoteCommand(f.Try)
 	}
-	showDrill(env, d.of.Cluster, report)
+	showDrill(env, d.of, report)
 	return nil
 }
 

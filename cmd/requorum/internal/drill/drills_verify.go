@@ -63,24 +63,24 @@ func verifyDrills(ctx context.Context, env *wiring.Env, args []string, keyText, 
 			func(kind string) ([]byte, error) { return disk.ReadFile(stem + "." + kind) }))
 		return showSignatures(env.App, found)
 	}
-	targets, err := env.Targets(&wiring.SourceFlags{}, args[:min(len(args), 1)])
+	clusters, err := env.Clusters(&wiring.SourceFlags{}, args[:min(len(args), 1)])
 	if err != nil {
 		return err
 	}
 	var storeErr error
-	for _, t := range targets {
+	for _, c := range clusters {
 		own := key
 		if own == nil {
-			if t.Settings.DrillSigning == "" {
-				return message.Usage("cluster %s has no drill_signing_key_file: give --public-key", t.Settings.Name)
+			if c.Settings.DrillSigning == "" {
+				return message.Usage("cluster %s has no drill_signing_key_file: give --public-key", c.Settings.Name)
 			}
-			signer, err := drills.ReadSigner(string(t.Settings.DrillSigning))
+			signer, err := drills.ReadSigner(string(c.Settings.DrillSigning))
 			if err != nil {
 				return err
 			}
 			own = signer.Public()
 		}
-		all, err := storedDrills(ctx, t)
+		all, err := storedDrills(ctx, c)
 		storeErr = errors.Join(storeErr, err)
 		if len(args) == 2 {
 			one, err := pickDrill(env.App, all, args[1])

@@ -13,7 +13,7 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/states"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/dbfile"
@@ -38,15 +38,15 @@ With --from, A and B are revisions of a snapshot file, and A can be left out.`,
 			return env.ExactArgs("CLUSTER", "A")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			states := args[1:]
-			if from.HasFile() && (len(states) == 0 || strings.HasPrefix(states[0], "/")) {
-				states = append([]string{"latest"}, states...)
+			points := args[1:]
+			if from.HasFile() && (len(points) == 0 || strings.HasPrefix(points[0], "/")) {
+				points = append([]string{"latest"}, points...)
 			}
-			refs, keys, err := splitDiffArgs(states, prefix, isPrefix)
+			refs, keys, err := splitDiffArgs(points, prefix, isPrefix)
 			if err != nil {
 				return err
 			}
-			r := cluster.DiffRequest{Keys: keys, From: refs[0], To: strings.Join(refs[1:], "")}
+			r := states.DiffRequest{Keys: keys, From: refs[0], To: strings.Join(refs[1:], "")}
 			return runDiff(cmd.Context(), env, from, args[0], r, values)
 		},
 	}
@@ -79,13 +79,13 @@ func splitDiffArgs(args []string, prefix string, isPrefix bool) (refs []string, 
 	return args[:len(args)-1], dbfile.OneKey(last), nil
 }
 
-func runDiff(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, name string, r cluster.DiffRequest,
+func runDiff(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, name string, r states.DiffRequest,
 	values bool) error {
-	c, err := env.TargetToRead(&from, name)
+	c, err := env.ClusterToRead(&from, name)
 	if err != nil {
 		return err
 	}
-	d, err := c.Diff(ctx, r)
+	d, err := states.Diff(ctx, c, r)
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/states"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/dbfile"
@@ -60,7 +60,7 @@ func runGet(ctx context.Context, env *wiring.Env, f getFlags, name, key string) 
 	if key == "" && !f.prefix {
 		return message.Usage("KEY is empty: for all keys, add --prefix")
 	}
-	c, err := env.TargetToRead(&f.from, name)
+	c, err := env.ClusterToRead(&f.from, name)
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func runGet(ctx context.Context, env *wiring.Env, f getFlags, name, key string) 
 	if f.prefix {
 		selected = dbfile.WithPrefix(key)
 	}
-	keys, err := c.Get(ctx, cluster.GetRequest{Keys: selected, At: f.at})
+	keys, err := states.Get(ctx, c, states.GetRequest{Keys: selected, At: f.at})
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func runGet(ctx context.Context, env *wiring.Env, f getFlags, name, key string) 
 }
 
 // notingUncertain yields the keys, and prints a note before each one that is not exact.
-func notingUncertain(a *cli.App, keys *cluster.PastKeys) iter.Seq2[history.Key, error] {
+func notingUncertain(a *cli.App, keys *states.PastKeys) iter.Seq2[history.Key, error] {
 	return func(yield func(history.Key, error) bool) {
 		for k, err := range keys.All {
 			if k.Uncertain {
@@ -106,7 +106,7 @@ func notingUncertain(a *cli.App, keys *cluster.PastKeys) iter.Seq2[history.Key, 
 }
 
 // getHead returns the fields that precede the keys in JSON.
-func getHead(keys *cluster.PastKeys) map[string]any {
+func getHead(keys *states.PastKeys) map[string]any {
 	head := wiring.PointJSON(keys.Point)
 	head["backup_time"] = keys.Point.Backup.Time
 	if keys.Compacted > 0 {

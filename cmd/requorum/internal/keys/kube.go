@@ -56,11 +56,11 @@ func (k *kubeCall) define(env *wiring.Env, cmd *cobra.Command, run func(context.
 		return cli.MaxArgs(3)(cmd, args)
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		c, err := env.TargetOr(&k.from, args[0])
+		c, err := env.Cluster(&k.from, args[0])
 		if err != nil {
 			return err
 		}
-		k.cluster = c.Cluster
+		k.cluster = c
 		if k.reader, err = undelete.OpenObjects(cmd.Context(), k.cluster, k.source); err != nil {
 			return err
 		}

@@ -8,13 +8,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/cluster/states"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/repair/undelete"
 )
 
 type kubeLogFlags struct {
-	period cluster.Period
+	period states.Period
 	all    bool
 }
 
@@ -41,7 +41,7 @@ func (k *kubeCall) printLog(ctx context.Context, f kubeLogFlags) error {
 	if err != nil {
 		return err
 	}
-	parts, err := k.cluster.FindParts(ctx, k.reader.Finder, f.period)
+	parts, err := states.FindParts(ctx, k.cluster, k.reader.Finder, f.period)
 	if err != nil {
 		return err
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cluster/exitcode"
+	"github.com/requorum/requorum/cluster/states"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/dbfile"
@@ -26,7 +26,7 @@ import (
 type LogFlags struct {
 	from   wiring.SourceFlags
 	prefix prefixFlag
-	period cluster.Period
+	period states.Period
 	values bool
 }
 
@@ -120,11 +120,11 @@ func changedKeys(a *cli.App, prefix prefixFlag, args []string) (name string, key
 
 // RunLog prints the changes of keys in the cluster name.
 func RunLog(ctx context.Context, env *wiring.Env, f LogFlags, name string, keys dbfile.KeyRange) error {
-	c, err := env.TargetOr(&f.from, name)
+	c, err := env.Cluster(&f.from, name)
 	if err != nil {
 		return err
 	}
-	log, err := c.OpenChanges(ctx, f.period)
+	log, err := states.OpenChanges(ctx, c, f.period)
 	if err != nil {
 		return err
 	}
@@ -139,7 +139,7 @@ func RunLog(ctx context.Context, env *wiring.Env, f LogFlags, name string, keys 
 		env.PrintNote("for earlier changes, begin at revision 1: requorum %s --since 1", message.QuoteCommand(env.Args...))
 	}
 	eachRow := func(do func(changeRow) error) error {
-		return log.Each(ctx, keys, func(change cluster.KeyChange) (err error) {
+		return log.Each(ctx, keys, func(change states.KeyChange) (err error) {
 			row := changeRow{KeyChange: change}
 			if f.values && !change.Deleted {
 				if row.value, err = change.Value(); err != nil {
@@ -195,7 +195,7 @@ const changeColumns = "%-10v  %s  %-6s  %8v  %s\n"
 
 // A changeRow is a change in the output of log.
 type changeRow struct {
-	cluster.KeyChange
+	states.KeyChange
 	value []byte // nil if it is not wanted
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster/states"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/history"
 )
@@ -29,11 +30,11 @@ runs this command can connect. The copy has no leases and no authentication, and
 }
 
 func runOpen(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, name, at string) error {
-	c, err := env.TargetOr(&from, name)
+	c, err := env.Cluster(&from, name)
 	if err != nil {
 		return err
 	}
-	return c.ServeState(ctx, at, func(point history.Point, endpoint string) (err error) {
+	return states.Serve(ctx, c, at, func(point history.Point, endpoint string) (err error) {
 		if env.JSON() {
 			out := wiring.PointJSON(point)
 			out["endpoint"] = endpoint

@@ -140,17 +140,17 @@ func RunRestoreKeys(ctx context.Context, env *wiring.Env, f RestoreKeysFlags, na
 	if f.IsRedirected = f.from.Redirects(); f.IsRedirected {
 		f.again = append(f.again, message.Flag{Name: "--endpoints", Value: strings.Join(f.from.Endpoints, ",")})
 	}
-	return keysTerminal{Env: env, cluster: c.Cluster, request: f.KeysRequest, undoFlags: f.again}.run(ctx)
+	return keysTerminal{Env: env, cluster: c, request: f.KeysRequest, undoFlags: f.again}.run(ctx)
 }
 
 // findCluster returns the cluster that gets the keys.
-func (f *RestoreKeysFlags) findCluster(ctx context.Context, env *wiring.Env, name string) (*wiring.Target, error) {
+func (f *RestoreKeysFlags) findCluster(ctx context.Context, env *wiring.Env, name string) (*cluster.Cluster, error) {
 	if !f.HasNoStore {
-		return env.TargetOr(&f.from, name)
+		return env.Cluster(&f.from, name)
 	}
 
 	f.from.MayRedirect = false // there are no configured endpoints
-	c, err := wiring.TargetOrStoreless(env, &f.from, name)
+	c, err := wiring.ClusterOrStoreless(env, &f.from, name)
 	if err != nil {
 		return nil, err
 	}

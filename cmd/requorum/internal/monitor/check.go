@@ -55,13 +55,13 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 	if len(args) == 1 {
 		name = args[0]
 	}
-	t, err := env.TargetOr(from, name)
+	t, err := env.Cluster(from, name)
 	if err != nil {
 		return err
 	}
 	ctx, end := cluster.WaitOnce(ctx)
 	defer end()
-	c, err := gatherCheck(ctx, env.App, t.Cluster, wait)
+	c, err := gatherCheck(ctx, env.App, t, wait)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 		}
 	}
 	preferRepair(env.App, c)
-	c.CompleteAdvice(ctx, t.Cluster)
+	c.CompleteAdvice(ctx, t)
 
 	if env.JSON() {
 		if err := env.PrintJSON(c); err != nil {

@@ -47,11 +47,11 @@ stored beside the backups, where every replica of serve reads it. A new announce
 }
 
 func announceMaintenance(ctx context.Context, env *wiring.Env, name string, lasts time.Duration) error {
-	t, err := env.Target(name)
+	c, err := env.Configured(name)
 	if err != nil {
 		return err
 	}
-	announced, err := service.AnnounceMaintenance(ctx, t.Cluster, lasts)
+	announced, err := service.AnnounceMaintenance(ctx, c, lasts)
 	switch {
 	case err != nil && !errors.Is(err, backup.ErrPartial):
 		return err

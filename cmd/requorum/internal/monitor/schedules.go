@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/config"
@@ -39,13 +38,9 @@ With --store, it shows the schedules of "requorum serve --store". If that has --
 
 func runSchedules(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, args []string, count int) error {
 	setDefaultSchedule(&from)
-	targets, err := env.Targets(&from, args)
+	clusters, err := env.Clusters(&from, args)
 	if err != nil {
 		return err
-	}
-	var clusters []*cluster.Cluster
-	for _, t := range targets {
-		clusters = append(clusters, t.Cluster)
 	}
 	now := time.Now()
 	listed, err := service.ListSchedules(ctx, clusters, now, count)

@@ -156,13 +156,13 @@ func runServe(ctx context.Context, env *wiring.Env, f serveFlags, name string) e
 // serveByFlags serves the cluster that the flags describe.
 func serveByFlags(ctx context.Context, env *wiring.Env, f serveFlags, name string, o service.Options) error {
 	setDefaultSchedule(&f.from)
-	t, err := env.TargetOr(&f.from, name)
+	c, err := env.Cluster(&f.from, name)
 	if err != nil {
 		return err
 	}
-	if err := f.apply(t.Config, env.Logger); err != nil {
+	if err := f.apply(c.Config, env.Logger); err != nil {
 		return err
 	}
 
-	return env.OfferNames(service.RunByFlags(ctx, t.Cluster, f.from.Source, o))
+	return env.OfferNames(service.RunByFlags(ctx, c, f.from.Source, o))
 }

@@ -52,22 +52,15 @@ type opener struct {
 }
 
 func (o opener) OpenRequested() (*cluster.Cluster, error) {
-	return clusterOf(o.env.TargetOr(o.flags, o.env.Named))
+	return o.env.Cluster(o.flags, o.env.Named)
 }
 
 func (o opener) OpenStored(ctx context.Context) (*cluster.Cluster, error) {
-	return clusterOf(o.env.StoredCluster(ctx, o.flags, o.env.Named))
+	return o.env.StoredCluster(ctx, o.flags, o.env.Named)
 }
 
 func (o opener) OpenConfigured(name string) (*cluster.Cluster, error) {
-	return clusterOf(o.env.Target(name))
+	return o.env.Configured(name)
 }
 
 func (o opener) Adopt(configFile, name string) { o.env.ConfigFile, o.env.Named = configFile, name }
-
-func clusterOf(t *wiring.Target, err error) (*cluster.Cluster, error) {
-	if err != nil {
-		return nil, err
-	}
-	return t.Cluster, nil
-}

@@ -30,11 +30,11 @@ leader hands over first. With fewer than three healthy members, clients pause, s
 interruption, repeat the command.`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			t, err := env.TargetOr(&from, strings.Join(args, ""))
+			t, err := env.Cluster(&from, strings.Join(args, ""))
 			if err != nil {
 				return err
 			}
-			return RunDefrag(cmd.Context(), env.App, t.Cluster, r)
+			return RunDefrag(cmd.Context(), env.App, t, r)
 		},
 	}
 	flags := cmd.Flags()

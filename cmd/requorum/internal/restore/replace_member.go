@@ -23,13 +23,13 @@ It refuses (exit code 14) to replace a healthy member. After an interruption, th
 and "requorum rollback" abandons the replacement.`,
 		Args: env.ExactArgs("CLUSTER", "NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			t, err := env.Target(args[0])
+			c, err := env.Configured(args[0])
 			if err != nil {
 				return err
 			}
 			f.Member = args[1]
-			env.OutliveHangup(t.Spool().Dir, t.Settings.Name)
-			return RunReplaceMember(cmd.Context(), env.App, t.Cluster, f, Typed)
+			env.OutliveHangup(c.Spool().Dir, c.Settings.Name)
+			return RunReplaceMember(cmd.Context(), env.App, c, f, Typed)
 		},
 	}
 	flags := cmd.Flags()

@@ -124,14 +124,14 @@ func readArgument(env *wiring.Env, name, arg string) error {
 // openForRun returns the cluster of a restore or a rollback. The database of an unfinished run stays in the spool.
 func openForRun(env *wiring.Env, source *wiring.SourceFlags, name string) (*cluster.Cluster, error) {
 	env.Resumes = true
-	t, err := env.TargetOr(source, name)
+	c, err := env.Cluster(source, name)
 	if err != nil {
 		return nil, err
 	}
-	if !t.IsByFlags() { // which is refused
-		env.OutliveHangup(t.Spool().Dir, name)
+	if !c.IsByFlags() { // which is refused
+		env.OutliveHangup(c.Spool().Dir, name)
 	}
-	return t.Cluster, nil
+	return c, nil
 }
 
 // RunRestore restores a cluster on its hosts, and prints the plan or the result.

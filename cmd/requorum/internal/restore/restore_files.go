@@ -28,11 +28,11 @@ gets a configuration for kubeadm init.`,
 		Example: "  requorum restore-files\n  requorum restore-files --at \"2d ago\" --plan",
 		Args:    env.ExactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			t, err := env.Target(args[0])
+			t, err := env.Configured(args[0])
 			if err != nil {
 				return err
 			}
-			return RunRestoreFiles(cmd.Context(), env.App, t.Cluster, f, Typed)
+			return RunRestoreFiles(cmd.Context(), env.App, t, f, Typed)
 		},
 	}
 	wiring.AddAt(cmd, &f.At)

@@ -108,12 +108,12 @@ func (c hostlessCall) begin(ctx context.Context) error {
 	}
 
 	c.env.Named = c.name // no command knows the copy of --as
-	var t *wiring.Target
+	var t *cluster.Cluster
 	var err error
 	if strings.HasPrefix(request.From, "file:") { // which needs no store
-		t, err = wiring.TargetOrStoreless(c.env, &c.source, c.name)
+		t, err = wiring.ClusterOrStoreless(c.env, &c.source, c.name)
 	} else {
-		t, err = c.env.TargetOr(&c.source, c.name)
+		t, err = c.env.Cluster(&c.source, c.name)
 	}
 	if err != nil {
 		return err
@@ -126,7 +126,7 @@ func (c hostlessCall) begin(ctx context.Context) error {
 	case request.Plan:
 		return c.terminal.showPlanned(result.Plan, nil, Typed)
 	}
-	return c.showBegun(t.Cluster, result)
+	return c.showBegun(t, result)
 }
 
 func (c hostlessCall) install(ctx context.Context) error {
@@ -150,11 +150,11 @@ func (c hostlessCall) finish(ctx context.Context) error {
 	}
 	defer file.Close()
 
-	t, err := wiring.TargetOrStoreless(c.env, &c.source, cmp.Or(c.name, file.Plan.Elsewhere, file.Plan.Cluster))
+	t, err := wiring.ClusterOrStoreless(c.env, &c.source, cmp.Or(c.name, file.Plan.Elsewhere, file.Plan.Cluster))
 	if err != nil {
 		return err
 	}
 	c.env.OutliveHangup(t.Spool().Dir, file.Plan.Cluster)
 	report, recording, err := t.FinishDataDir(ctx, file, c.request, c.terminal)
-	return c.showFinished(t.Cluster, file, report, recording, err)
+	return c.showFinished(t, file, report, recording, err)
 }

@@ -58,13 +58,13 @@ func runRuns(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags,
 	if last < 0 {
 		return message.Usage("--last %d: it cannot be negative", last)
 	}
-	targets, err := env.Targets(from, args)
+	clusters, err := env.Clusters(from, args)
 	if err != nil {
 		return err
 	}
 	all := []clusterRuns{}
-	for _, t := range targets {
-		found, err := readRuns(ctx, env.App, t.Cluster, start, last)
+	for _, t := range clusters {
+		found, err := readRuns(ctx, env.App, t, start, last)
 		if err != nil {
 			return err
 		}

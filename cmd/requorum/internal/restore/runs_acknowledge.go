@@ -37,12 +37,12 @@ delete their backups. With signers, deletion@, members@ and writes@ need the sig
 Who acknowledged what, and when, is stored beside its record, and "requorum runs" shows it.`,
 		Args: env.ExactArgs("CLUSTER", "RUN"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			t, err := env.TargetOr(&from, args[0])
+			c, err := env.Cluster(&from, args[0])
 			if err != nil {
 				return err
 			}
 			r.ID = args[1]
-			result, err := runs.Acknowledge(cmd.Context(), t.Cluster, r)
+			result, err := runs.Acknowledge(cmd.Context(), c, r)
 			if result == nil {
 				return err
 			}

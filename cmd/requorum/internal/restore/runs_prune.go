@@ -39,11 +39,11 @@ end well, until "requorum runs acknowledge" confirms that run.`,
 }
 
 func runPrune(ctx context.Context, env *wiring.Env, name string, f runs.PruneRequest) error {
-	t, err := env.Target(name)
+	c, err := env.Configured(name)
 	if err != nil {
 		return err
 	}
-	kept, err := runs.Prune(ctx, t.Cluster, f)
+	kept, err := runs.Prune(ctx, c, f)
 	if env.JSON() && (err == nil || len(kept) > 0) {
 		if kept == nil {
 			kept = []restore.Kept{}

@@ -59,11 +59,11 @@ func runConfigRecover(ctx context.Context, env *wiring.Env, name string, from wi
 	if err != nil {
 		return err
 	}
-	t, err := env.ClusterFromFlags(&from, stored.Settings.Name)
+	c, err := env.ClusterFromFlags(&from, stored.Settings.Name)
 	if err != nil {
 		return err
 	}
-	got, err := setup.Recover(ctx, t.Cluster, env.RecoverRequest(to))
+	got, err := setup.Recover(ctx, c, env.RecoverRequest(to))
 	if err == nil {
 		err = writeRecovered(env.App, got, to)
 	}

@@ -81,13 +81,13 @@ func (env *Env) loadBy(read func(string, func(string) (string, bool)) (*config.C
 	return env.LoadConfig(path, read)
 }
 
-// Target returns the cluster with a name. The name can be empty if there is only one.
-func (env *Env) Target(name string) (*Target, error) {
+// Configured returns the cluster with a name. The name can be empty if there is only one.
+func (env *Env) Configured(name string) (*cluster.Cluster, error) {
 	cfg, err := env.Load()
 	if err != nil {
 		return nil, err
 	}
-	return env.TargetIn(cfg, name)
+	return env.Open(cfg, name)
 }
 
 // AddAllowUnsigned adds the flag to the commands that write a stored state somewhere.

@@ -3,6 +3,7 @@ package wiring
 import (
 	"context"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/setup"
 )
 
@@ -15,7 +16,7 @@ func (f *SourceFlags) NamesConnection() bool {
 
 // StoredCluster returns the cluster with a name in the stores of the flags, without keys or a connection to etcd. An
 // empty name means their only cluster.
-func (env *Env) StoredCluster(ctx context.Context, f *SourceFlags, name string) (*Target, error) {
+func (env *Env) StoredCluster(ctx context.Context, f *SourceFlags, name string) (*cluster.Cluster, error) {
 	name, err := env.chooseName(ctx, f, name)
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
@@ -15,7 +16,7 @@ import (
 
 // This file lets the commands that read keys take them from a snapshot file.
 
-// AddFile adds --from, which [Env.TargetToRead] and [SourceFlags.UseFile] apply.
+// AddFile adds --from, which [Env.ClusterToRead] and [SourceFlags.UseFile] apply.
 func (f *SourceFlags) AddFile(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.file, "from", "", "read a snapshot file instead of the backups, as `file:PATH`")
 }
@@ -23,8 +24,8 @@ func (f *SourceFlags) AddFile(cmd *cobra.Command) {
 // HasFile reports whether the keys come from a snapshot file.
 func (f *SourceFlags) HasFile() bool { return f.file != "" }
 
-// UseFile makes the snapshot file, if there is one, the source of all states of t.
-func (f *SourceFlags) UseFile(t *Target) error {
+// UseFile makes the snapshot file, if there is one, the source of all states of c.
+func (f *SourceFlags) UseFile(c *cluster.Cluster) error {
 	if !f.HasFile() {
 		return nil
 	}
@@ -36,23 +37,23 @@ func (f *SourceFlags) UseFile(t *Target) error {
 	if err != nil {
 		return message.Usage("--from: %v", err)
 	}
-	t.File = history.FileSource(path, info.Size())
+	c.File = history.FileSource(path, info.Size())
 	return nil
 }
 
-// TargetToRead is [Env.TargetOr] for a command that writes nothing. With a snapshot file, it asks no store.
-func (env *Env) TargetToRead(f *SourceFlags, name string) (*Target, error) {
+// ClusterToRead is [Env.Cluster] for a command that writes nothing. With a snapshot file, it asks no store.
+func (env *Env) ClusterToRead(f *SourceFlags, name string) (*cluster.Cluster, error) {
 	if !f.HasFile() {
-		return env.TargetOr(f, name)
+		return env.Cluster(f, name)
 	}
-	t, err := TargetOrStoreless(env, f, name)
+	c, err := ClusterOrStoreless(env, f, name)
 	if err != nil {
 		return nil, err
 	}
 
-	t.Stores = map[string]storage.Store{}
-	for _, store := range t.Settings.Stores {
-		t.Stores[store] = memory.New(cli.Now)
+	c.Stores = map[string]storage.Store{}
+	for _, store := range c.Settings.Stores {
+		c.Stores[store] = memory.New(cli.Now)
 	}
-	return t, f.UseFile(t)
+	return c, f.UseFile(c)
 }

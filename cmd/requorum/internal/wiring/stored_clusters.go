@@ -13,13 +13,13 @@ import (
 	"github.com/requorum/requorum/internal/message"
 )
 
-// storedTargets returns the clusters with backups in the stores, each by its path, or else the cluster default.
-func (env *Env) storedTargets(ctx context.Context, f *SourceFlags) ([]*Target, error) {
-	t, err := env.TargetOr(f, config.DefaultCluster)
+// storedClusters returns the clusters with backups in the stores, each by its path, or else the cluster default.
+func (env *Env) storedClusters(ctx context.Context, f *SourceFlags) ([]*cluster.Cluster, error) {
+	c, err := env.Cluster(f, config.DefaultCluster)
 	if err != nil {
 		return nil, err
 	}
-	return env.bridgeAll(t.Stored(ctx)), nil
+	return c.Stored(ctx), nil
 }
 
 // listStored is [cli.App.ListStored].

@@ -3,6 +3,7 @@ package wiring
 import (
 	"errors"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/storage"
@@ -15,19 +16,19 @@ func (env *Env) LacksStore(f *SourceFlags) bool {
 	return len(f.Stores) == 0 && errors.Is(err, config.ErrNoFile)
 }
 
-// TargetOrStoreless is like [Env.TargetOr], for a call that can do without backups. If the call lacks a store, the
+// ClusterOrStoreless is like [Env.Cluster], for a call that can do without backups. If the call lacks a store, the
 // cluster gets an empty one in memory.
-func TargetOrStoreless(env *Env, f *SourceFlags, name string) (*Target, error) {
+func ClusterOrStoreless(env *Env, f *SourceFlags, name string) (*cluster.Cluster, error) {
 	if !env.LacksStore(f) {
-		return env.TargetOr(f, name)
+		return env.Cluster(f, name)
 	}
 
 	own := *f
 	own.Stores = []string{"file:///"} // it is never opened
-	t, err := env.ClusterFromFlags(&own, name)
+	c, err := env.ClusterFromFlags(&own, name)
 	if err != nil {
 		return nil, err
 	}
-	t.Stores = map[string]storage.Store{t.Settings.Stores[0]: memory.New(cli.Now)}
-	return t, nil
+	c.Stores = map[string]storage.Store{c.Settings.Stores[0]: memory.New(cli.Now)}
+	return c, nil
 }

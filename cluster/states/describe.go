@@ -1,4 +1,4 @@
-package cluster
+package states
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
@@ -13,7 +14,7 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// A DescribeRequest configures [Cluster.Describe].
+// A DescribeRequest configures [Describe].
 type DescribeRequest struct {
 	Backup string // its ID, "latest", a revision or a moment
 	Values bool   // also return the beginnings of the values of leased keys
@@ -29,12 +30,12 @@ type Description struct {
 }
 
 // Describe returns the details of a backup, without downloading its database.
-func (c *Cluster) Describe(ctx context.Context, r DescribeRequest) (d Description, _ error) {
+func Describe(ctx context.Context, c *cluster.Cluster, r DescribeRequest) (d Description, _ error) {
 	repo, err := c.Repository(ctx)
 	if err != nil {
 		return d, err
 	}
-	finder, point, err := c.findBackup(ctx, repo, r.Backup)
+	finder, point, err := findBackup(ctx, c, repo, r.Backup)
 	if err != nil {
 		return d, err
 	}
@@ -62,7 +63,7 @@ func (c *Cluster) Describe(ctx context.Context, r DescribeRequest) (d Descriptio
 }
 
 // findBackup is [Cluster.FindPointIn] for a whole backup. If there is none, the error offers the list.
-func (c *Cluster) findBackup(ctx context.Context, repo *repository.Repository, ref string) (*history.Finder,
+func findBackup(ctx context.Context, c *cluster.Cluster, repo *repository.Repository, ref string) (*history.Finder,
 	history.Point, error) {
 	finder, point, err := c.FindPointIn(ctx, repo, history.Request{At: ref, Whole: true})
 	if c.File == nil && errors.Is(err, catalog.ErrNothingToRestore) && !errors.As(err, new(*message.Error)) {
@@ -81,7 +82,7 @@ func removeValues(facts catalog.Facts) {
 }
 
 // DescribeFile checks the snapshot file that replaces the backups, and returns what it contains.
-func (c *Cluster) DescribeFile(ctx context.Context) (dbfile.Report, error) {
+func DescribeFile(ctx context.Context, c *cluster.Cluster) (dbfile.Report, error) {
 	finder, point, err := c.FindPoint(ctx, history.Request{Whole: true})
 	if err != nil {
 		return dbfile.Report{}, err
@@ -98,12 +99,12 @@ type Measurement struct {
 }
 
 // Measure downloads a backup, and measures its prefixes and keys. For a snapshot file, ref is empty.
-func (c *Cluster) Measure(ctx context.Context, ref string) (m Measurement, _ error) {
+func Measure(ctx context.Context, c *cluster.Cluster, ref string) (m Measurement, _ error) {
 	repo, err := c.Repository(ctx)
 	if err != nil {
 		return m, err
 	}
-	finder, point, err := c.findBackup(ctx, repo, ref)
+	finder, point, err := findBackup(ctx, c, repo, ref)
 	if err != nil {
 		return m, err
 	}

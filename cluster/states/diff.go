@@ -1,17 +1,18 @@
-package cluster
+package states
 
 import (
 	"context"
 	"fmt"
 	"iter"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 )
 
-// A DiffRequest configures [Cluster.Diff]. Each state is a revision, a moment or the ID of a backup.
+// A DiffRequest configures [Diff]. Each state is a revision, a moment or the ID of a backup.
 type DiffRequest struct {
 	Keys dbfile.KeyRange
 	From string
@@ -39,7 +40,7 @@ func (d *KeyDifferences) Close() {
 }
 
 // Diff compares the keys of two states. The caller closes the result.
-func (c *Cluster) Diff(ctx context.Context, r DiffRequest) (*KeyDifferences, error) {
+func Diff(ctx context.Context, c *cluster.Cluster, r DiffRequest) (*KeyDifferences, error) {
 	finder, err := c.Finder(ctx)
 	if err != nil {
 		return nil, err
@@ -61,7 +62,7 @@ func (c *Cluster) Diff(ctx context.Context, r DiffRequest) (*KeyDifferences, err
 	return d, nil
 }
 
-func (d *KeyDifferences) compareStates(ctx context.Context, c *Cluster, r DiffRequest) error {
+func (d *KeyDifferences) compareStates(ctx context.Context, c *cluster.Cluster, r DiffRequest) error {
 	to, err := c.Resolve(ctx, d.finder, history.Request{At: r.To})
 	if err != nil {
 		return err
@@ -79,7 +80,7 @@ func (d *KeyDifferences) compareStates(ctx context.Context, c *Cluster, r DiffRe
 	return nil
 }
 
-func (d *KeyDifferences) compareRunning(ctx context.Context, c *Cluster, r DiffRequest) (err error) {
+func (d *KeyDifferences) compareRunning(ctx context.Context, c *cluster.Cluster, r DiffRequest) (err error) {
 	if d.client, err = c.Dial(); err != nil {
 		return err
 	}

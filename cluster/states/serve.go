@@ -1,4 +1,4 @@
-package cluster
+package states
 
 import (
 	"context"
@@ -7,14 +7,15 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/embedded"
 	"github.com/requorum/requorum/internal/history"
 )
 
-// ServeState runs an etcd on a scratch copy of a past state, until ctx ends or the server fails. It calls ready once,
+// Serve runs an etcd on a scratch copy of a past state, until ctx ends or the server fails. It calls ready once,
 // with the endpoint, which only this user can reach. An error of ready ends the server.
-func (c *Cluster) ServeState(ctx context.Context, at string, ready func(p history.Point, endpoint string) error) error {
+func Serve(ctx context.Context, c *cluster.Cluster, at string, ready func(p history.Point, endpoint string) error) error {
 	finder, point, err := c.FindPoint(ctx, history.Request{At: at})
 	if err != nil {
 		return err

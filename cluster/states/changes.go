@@ -1,9 +1,10 @@
-package cluster
+package states
 
 import (
 	"context"
 	"time"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
@@ -16,7 +17,7 @@ type Period struct {
 }
 
 // FindParts returns the parts of the history in a period.
-func (c *Cluster) FindParts(ctx context.Context, finder *history.Finder, p Period) ([]history.Part, error) {
+func FindParts(ctx context.Context, c *cluster.Cluster, finder *history.Finder, p Period) ([]history.Part, error) {
 	var first, last int64
 	err := finder.Focus(ctx, p.Since, p.Until)
 	if p.Since != "" && err == nil {
@@ -50,12 +51,12 @@ type KeyChange struct {
 }
 
 // OpenChanges finds the sources of the changes in a period. The caller closes the result.
-func (c *Cluster) OpenChanges(ctx context.Context, p Period) (*ChangeLog, error) {
+func OpenChanges(ctx context.Context, c *cluster.Cluster, p Period) (*ChangeLog, error) {
 	finder, err := c.Finder(ctx)
 	if err != nil {
 		return nil, err
 	}
-	parts, err := c.FindParts(ctx, finder, p)
+	parts, err := FindParts(ctx, c, finder, p)
 	if err != nil {
 		finder.Close()
 		return nil, err

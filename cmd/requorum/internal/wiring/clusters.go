@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setting"
@@ -11,14 +12,14 @@ import (
 
 // This file decides whether flags or a configuration describe the cluster of a call.
 
-// TargetOr returns the cluster of the flags if they describe one, else that of the configuration, where flags replace
+// Cluster returns the cluster of the flags if they describe one, else that of the configuration, where flags replace
 // the identity and the spool directory. The flags have priority over a configuration that was found in a usual place.
 // They are an error together with -c.
 //
 // An empty name means the only cluster of the configuration or, as f.Role decides, of the stores.
-func (env *Env) TargetOr(f *SourceFlags, name string) (*Target, error) {
+func (env *Env) Cluster(f *SourceFlags, name string) (*cluster.Cluster, error) {
 	if !f.Given() || f.Redirects() {
-		return env.configuredTarget(f, name)
+		return env.configuredCluster(f, name)
 	}
 	if err := env.refuseBoth(); err != nil {
 		return nil, err
@@ -31,16 +32,16 @@ func (env *Env) TargetOr(f *SourceFlags, name string) (*Target, error) {
 	}
 
 	user := f.user
-	t, err := env.ClusterFromFlags(f, name)
+	c, err := env.ClusterFromFlags(f, name)
 	if err != nil {
 		return nil, err
 	}
 	if user != "" { // splitUser has emptied the flag, which suggested commands repeat
 		f.user, f.Username = f.Username, ""
 	}
-	env.UseFlags(t.Settings.Name)
-	env.Sweep(ctx, t.Spool().Dir)
-	return t, nil
+	env.UseFlags(c.Settings.Name)
+	env.Sweep(ctx, c.Spool().Dir)
+	return c, nil
 }
 
 // refuseBoth returns an error if a call with --store also names a configuration.
@@ -51,29 +52,29 @@ func (env *Env) refuseBoth() error {
 	return nil
 }
 
-// configuredTarget returns a cluster of the configuration, with the flags that replace some of its settings.
-func (env *Env) configuredTarget(f *SourceFlags, name string) (*Target, error) {
+// configuredCluster returns a cluster of the configuration, with the flags that replace some of its settings.
+func (env *Env) configuredCluster(f *SourceFlags, name string) (*cluster.Cluster, error) {
 	if err := f.RefuseWithoutStore(); err != nil {
 		return nil, err
 	}
-	t, err := env.Target(name)
+	c, err := env.Configured(name)
 	if err != nil {
 		return nil, err
 	}
 	if f.Redirects() {
-		err = redirect(t, f)
+		err = redirect(c, f)
 	}
-	return t, cmp.Or(err, f.Override(t.Cluster))
+	return c, cmp.Or(err, f.Override(c))
 }
 
 // redirect replaces the endpoints of a configured cluster, and keeps its TLS and its login.
-func redirect(t *Target, f *SourceFlags) error {
+func redirect(c *cluster.Cluster, f *SourceFlags) error {
 	if err := f.CompleteURLs(); err != nil {
 		return err
 	}
-	t.Settings.Endpoints = make([]setting.URL, len(f.Endpoints))
+	c.Settings.Endpoints = make([]setting.URL, len(f.Endpoints))
 	for i, endpoint := range f.Endpoints {
-		if err := t.Settings.Endpoints[i].UnmarshalText([]byte(endpoint)); err != nil {
+		if err := c.Settings.Endpoints[i].UnmarshalText([]byte(endpoint)); err != nil {
 			return message.Usage("--endpoints: %v", err)
 		}
 	}
@@ -94,7 +95,7 @@ func (f *SourceFlags) RefuseWithoutStore() error {
 }
 
 // ClusterFromFlags returns the cluster that the flags describe. An empty name means default.
-func (env *Env) ClusterFromFlags(f *SourceFlags, name string) (*Target, error) {
+func (env *Env) ClusterFromFlags(f *SourceFlags, name string) (*cluster.Cluster, error) {
 	if err := env.ReadEtcdctl(f, name); err != nil {
 		return nil, err
 	}
@@ -110,17 +111,17 @@ func (env *Env) ClusterFromFlags(f *SourceFlags, name string) (*Target, error) {
 
 	f.MayUseLocalEtcd = f.connects() && !f.NeedsNoEtcd
 	c, err := env.OpenSource(f.Source, name)
-	return env.Bridge(c), err
+	return c, err
 }
 
-// Targets returns the named cluster, or all of the configuration or of the stores.
-func (env *Env) Targets(from *SourceFlags, args []string) ([]*Target, error) {
+// Clusters returns the named cluster, or all of the configuration or of the stores.
+func (env *Env) Clusters(from *SourceFlags, args []string) ([]*cluster.Cluster, error) {
 	if len(args) == 1 || from.Path != "" {
-		t, err := env.TargetOr(from, strings.Join(args, ""))
-		return []*Target{t}, err
+		c, err := env.Cluster(from, strings.Join(args, ""))
+		return []*cluster.Cluster{c}, err
 	}
 	if from.Given() {
-		return env.storedTargets(env.Context(), from)
+		return env.storedClusters(env.Context(), from)
 	}
 	if err := from.RefuseWithoutStore(); err != nil {
 		return nil, err
@@ -130,5 +131,5 @@ func (env *Env) Targets(from *SourceFlags, args []string) ([]*Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	return env.bridgeAll(env.All(cfg)), nil
+	return env.All(cfg), nil
 }

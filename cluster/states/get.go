@@ -1,4 +1,6 @@
-package cluster
+// Package states reads past states of a cluster: their keys, the changes between them, and what a backup contains. Its
+// names can change.
+package states
 
 import (
 	"cmp"
@@ -6,13 +8,14 @@ import (
 	"errors"
 	"iter"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// A GetRequest configures [Cluster.Get].
+// A GetRequest configures [Get].
 type GetRequest struct {
 	Keys dbfile.KeyRange
 	At   string // a revision, a moment or the ID of a backup; default the newest stored state
@@ -41,7 +44,7 @@ func (k *PastKeys) LastChange(ctx context.Context) (dbfile.Version, error) {
 }
 
 // Get opens a past state, and returns some of its keys. The caller closes the result.
-func (c *Cluster) Get(ctx context.Context, r GetRequest) (_ *PastKeys, err error) {
+func Get(ctx context.Context, c *cluster.Cluster, r GetRequest) (_ *PastKeys, err error) {
 	finder, err := c.Finder(ctx)
 	if err != nil {
 		return nil, err
@@ -62,7 +65,7 @@ func (c *Cluster) Get(ctx context.Context, r GetRequest) (_ *PastKeys, err error
 	switch {
 	case compacted != 0:
 		keys.Point, keys.Compacted, keys.Earlier = next, compacted, earlier
-		keys.All, err = c.readCompacted(ctx, keys)
+		keys.All, err = readCompacted(ctx, c, keys)
 	case err != nil || unresolved != nil:
 		err = cmp.Or(err, unresolved)
 	default:
@@ -76,7 +79,7 @@ func (c *Cluster) Get(ctx context.Context, r GetRequest) (_ *PastKeys, err error
 }
 
 // readCompacted returns the keys at a compacted revision, as far as the states around it show them.
-func (c *Cluster) readCompacted(ctx context.Context, k *PastKeys) (iter.Seq2[history.Key, error], error) {
+func readCompacted(ctx context.Context, c *cluster.Cluster, k *PastKeys) (iter.Seq2[history.Key, error], error) {
 	c.Note("revision %d is compacted: keys that did not change until revision %d are exact, from backup %s; "+
 		"keys that are in no backup are missing", k.Compacted, k.Point.Revision, k.Point.ID)
 	later, err := history.Keys(ctx, k.finder, k.Point, k.selected)
