@@ -165,7 +165,8 @@ func (c *Cluster) repositoryOptions(ctx context.Context) (repository.Options, er
 
 	o := repository.Options{Cluster: c.Settings.Name, Path: c.Settings.Path, Log: c.Log(),
 		SweepAfter: time.Duration(c.Settings.SweepAfter), Identities: c.Identities, Trust: c.Settings.Trust()}
-	o.Trust.AllowUnsigned, o.Trust.UsesInventory, o.Trust.Cache = c.Session.AllowUnsigned, c.Session.UsesInventory, c.Session.Cache
+	o.Trust.AllowUnsigned = c.Session.AllowUnsigned
+	o.Trust.UsesInventory, o.Trust.Cache = c.Session.UsesInventory, c.Session.Cache
 	o.Unencrypted, o.FindEncrypted = c.Settings.Unencrypted, names.FindEncrypted(c.Dial)
 	queue := c.Queue()
 	isServedHere := c.IsByFlags() && queue.HasChanges(ctx) // only the flags of serve show that changes are captured
@@ -259,7 +260,7 @@ func (c *Cluster) Dial() (*etcd.Client, error) {
 	return c.DialTo(nil)
 }
 
-// DialTo is like Dial, with other endpoints. If the user has typed them, call [Choosing] first.
+// DialTo is like Dial, with other endpoints. If the user has typed them, call [Cluster.Choosing] first.
 func (c *Cluster) DialTo(endpoints []string) (*etcd.Client, error) {
 	o, err := c.Connection(c.Settings.Connection)
 	if err != nil {
@@ -269,7 +270,8 @@ func (c *Cluster) DialTo(endpoints []string) (*etcd.Client, error) {
 		o.Endpoints = endpoints
 	} else {
 		o.Memory = backup.MemberMemory(c.Repository, c.Settings.QueueName(), c.Spool().Dir)
-		if o.TLS == nil && len(c.Settings.Signers) == 0 && c.given == nil { // no manifest would count, so no store is waited for
+		hasNoSigners := len(c.Settings.Signers) == 0 && c.given == nil
+		if o.TLS == nil && hasNoSigners { // no manifest would count, so no store is waited for
 			o.Memory.NewestBackup = nil
 		}
 	}

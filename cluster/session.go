@@ -19,8 +19,8 @@ import (
 	"github.com/requorum/requorum/restore/ssh"
 )
 
-// An Operator is who a workflow works for: a user at a terminal, the service, or a Go program. Its methods can be called
-// at the same time.
+// An Operator is who a workflow works for: a user at a terminal, the service, or a Go program. Its methods can be
+// called at the same time.
 type Operator interface {
 	// Note shows a line. A quiet operator can drop it.
 	Note(format string, args ...any)

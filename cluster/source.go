@@ -150,7 +150,8 @@ func (s *Source) ConfigFlags(name string) config.Flags {
 			ServerName: s.ServerName},
 		Username: s.Username, PasswordFile: s.PasswordFile, Recipients: s.Recipients, IdentityFile: s.IdentityFile,
 		Unencrypted: s.Unencrypted,
-		Password:    s.Password, SpoolDir: s.SpoolDir, AllowTmpfsSpool: s.AllowTmpfsSpool, Schedules: s.Schedules, Keep: s.Keep}
+		Password:    s.Password, SpoolDir: s.SpoolDir, AllowTmpfsSpool: s.AllowTmpfsSpool,
+		Schedules: s.Schedules, Keep: s.Keep}
 }
 
 // AddSigners adds the signers of flags, and those that an identity file names.

@@ -40,7 +40,8 @@ func RefusePlainText(err error) agents.Refusal {
 
 // refuseConfigured rejects flags for a cluster whose backups are signed or come from a configuration file. An error
 // that is no refusal means that this is unknown.
-func (c *Cluster) refuseConfigured(ctx context.Context, repo *repository.Repository, owner *backup.RetentionOwner) error {
+func (c *Cluster) refuseConfigured(ctx context.Context, repo *repository.Repository,
+	owner *backup.RetentionOwner) error {
 	if !c.IsByFlags() {
 		return nil
 	}

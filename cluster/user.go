@@ -26,7 +26,7 @@ func Username() string {
 	return u.Name
 }
 
-// DescribeUser returns who runs the command, for records and reports: the current user, and the user who has called sudo.
+// DescribeUser returns who runs the command, for records and reports: the current user, and the caller of sudo.
 func DescribeUser() string {
 	name := Username()
 	if caller := os.Getenv("SUDO_USER"); caller != "" && caller != name {

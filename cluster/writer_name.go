@@ -70,7 +70,7 @@ func RefuseNameless(stored []names.StoredName, as func(name string, more ...mess
 var ErrAdopted = errors.New("a configuration now keeps these backups, so this job deletes none; stop it once the " +
 	"service of that configuration runs")
 
-// RefuseUnlessAdopted is [RefuseConfigured], but returns [ErrAdopted] if flags have taken the oldest backup.
+// RefuseUnlessAdopted is refuseConfigured, but returns [ErrAdopted] if flags have taken the oldest backup.
 func (c *Cluster) RefuseUnlessAdopted(ctx context.Context, repo *repository.Repository,
 	owner *backup.RetentionOwner) error {
 	refusal := c.refuseConfigured(ctx, repo, owner)

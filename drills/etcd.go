@@ -14,7 +14,7 @@ import (
 	"github.com/requorum/requorum/restore/local"
 )
 
-// The code in etcd*.go runs the etcd servers of a drill's sandbox as child processes, and reads and writes their data.
+// This file runs the etcd servers of a drill's sandbox as child processes.
 
 const (
 	dialTimeout = 10 * time.Second

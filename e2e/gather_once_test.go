@@ -75,7 +75,7 @@ func TestGatherOnce(t *testing.T) {
 	}
 }
 
-// A command lists the stores once for each phase: again after a question, after etcd has stopped, and before a deletion.
+// A command lists the stores once for each phase: again after a question, after a stop, and before a deletion.
 func TestListingsOfCommands(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, s3: true, cluster: "    retention: {last: 5}"})

@@ -87,7 +87,8 @@ func TestSquashedRoot(t *testing.T) {
 	}
 
 	onlyRootWrites := export(t, 0o755)
-	mustName(t, serviceUserIn().Create(t.Context(), sharedDir{Path: filepath.Join(onlyRootWrites, "backups")}), "no_root_squash")
+	mustName(t, serviceUserIn().Create(t.Context(), sharedDir{Path: filepath.Join(onlyRootWrites, "backups")}),
+		"no_root_squash")
 	mustBeEmpty(t, onlyRootWrites)
 
 	allWrite := export(t, 0o777)

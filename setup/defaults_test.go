@@ -26,7 +26,8 @@ func TestDraftHasTheDefaults(t *testing.T) {
 		Cluster: "dcs", Endpoints: []string{"http://127.0.0.1:1"}, Stores: []string{"file:///backups"}}
 	got := parse(d.Text())
 	got.Schedules.Drill = nil
-	if !reflect.DeepEqual(got.Schedules, want.Schedules) || check.ServiceObjectivesOf(got) != check.ServiceObjectivesOf(want) ||
+	if !reflect.DeepEqual(got.Schedules, want.Schedules) ||
+		check.ServiceObjectivesOf(got) != check.ServiceObjectivesOf(want) ||
 		got.Capture != config.DefaultCapture || *got.Retention != *want.Retention {
 		t.Errorf("init differs from the defaults:\n%s", d.Text())
 	}

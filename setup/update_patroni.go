@@ -85,7 +85,8 @@ func (s foundScope) key() string { return path.Join("/", s.namespace, s.name) }
 func isOnMachineOf(members []config.Member, address string) bool {
 	host := cluster.SSHHost("", []string{address})
 	return !network.IsLoopbackURL(address) && slices.ContainsFunc(members, func(m config.Member) bool {
-		return host == cluster.SSHHost("", []string{string(m.PeerURL)}) || host == cluster.SSHHost("", []string{string(m.ClientURL)})
+		return host == cluster.SSHHost("", []string{string(m.PeerURL)}) ||
+			host == cluster.SSHHost("", []string{string(m.ClientURL)})
 	})
 }
 

@@ -15,7 +15,8 @@ import (
 
 // Serve runs an etcd on a scratch copy of a past state, until ctx ends or the server fails. It calls ready once,
 // with the endpoint, which only this user can reach. An error of ready ends the server.
-func Serve(ctx context.Context, c *cluster.Cluster, at string, ready func(p history.Point, endpoint string) error) error {
+func Serve(ctx context.Context, c *cluster.Cluster, at string,
+	ready func(p history.Point, endpoint string) error) error {
 	finder, point, err := c.FindPoint(ctx, history.Request{At: at})
 	if err != nil {
 		return err

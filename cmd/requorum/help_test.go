@@ -16,8 +16,8 @@ import (
 
 func TestHelpIsPlainAndFits(t *testing.T) {
 	private := regexp.MustCompile(`(?i)\b(ghost|gate|verdict|barrier|predict|stage|exchange)s?\b`)
-	for todo := []*cobra.Command{newRoot(wiring.NewEnv(&cli.App{}, wiring.Build{}))}; len(todo) > 0; todo = append(todo[1:],
-		todo[0].Commands()...) {
+	root := newRoot(wiring.NewEnv(&cli.App{}, wiring.Build{}))
+	for todo := []*cobra.Command{root}; len(todo) > 0; todo = append(todo[1:], todo[0].Commands()...) {
 		var help strings.Builder
 		todo[0].SetOut(&help)
 		if err := todo[0].Help(); err != nil {

@@ -20,8 +20,6 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// The code in files*.go moves the files of a backup from and to the machines of a cluster.
-
 // A Request is what restore-files is asked to do.
 type Request struct {
 	Members []hostapi.Placed // the machines; one without a member has only a name and a host

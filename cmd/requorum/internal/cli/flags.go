@@ -112,7 +112,8 @@ func rejectMissingValue(cmd *cobra.Command, line []string) error {
 	for i := 0; i+1 < len(line) && line[i] != "--"; i++ {
 		name, isLong := strings.CutPrefix(line[i], "--")
 		if f := cmd.Flag(name); isLong && f != nil && f.Changed && f.NoOptDefVal == "" && isFlag(cmd, line[i+1]) {
-			return message.Usage("%s needs a value, and %s is a flag; if that is the value, write %[1]s=%[2]s", line[i], line[i+1])
+			return message.Usage("%s needs a value, and %s is a flag; if that is the value, write %[1]s=%[2]s",
+				line[i], line[i+1])
 		}
 	}
 	return nil
