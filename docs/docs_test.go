@@ -216,24 +216,54 @@ func TestEmergencyPages(t *testing.T) {
 }
 
 // Examples work as printed after a plain init: they use no other name than etcd, and leave that name out where it is
-// optional. They use one spelling of each command and flag. Old commits are on one page.
+// optional. They use one spelling of each command and flag.
 func TestOneSpelling(t *testing.T) {
 	onlyIn := map[string]string{
 		"requorum status|--dry-run": "reference/commands.md", // it lists the aliases
 		`\bdcs\b`:                   "no page",
-		"61705749|4ea96c2c|c4c21d1|06bab32|5948e9d": "routine/upgrade.md",
 		// This matches commands to type, not those that requorum prints. sites.md has several clusters.
 		"(?m)(^|`|-- /)requorum( [a-z][a-z-]*){1,2} etcd( |`|$)": "setup/sites.md",
 	}
 	for path, text := range pages(t) {
 		page, isManual := strings.CutPrefix(path, "../docs/")
-		if !isManual || page == "reference/figures.md" { // a measurement names the versions that it compares
+		if !isManual {
 			continue
 		}
 		for pattern, allowed := range onlyIn {
 			if found := regexp.MustCompile(pattern).FindString(text); found != "" && page != allowed {
 				t.Errorf("docs/%s has %q, which belongs only in %s", page, found, allowed)
 			}
+		}
+	}
+}
+
+// The manual describes the present. Commits and earlier builds belong in CHANGELOG.md, unless the format needs them.
+func TestNoDiary(t *testing.T) {
+	// A commit has a letter, unlike a number. Other ids in the manual have 12 characters or 16.
+	hash := regexp.MustCompile(`\b(?:[0-9a-f]{7,10}|[0-9a-f]{40})\b`)
+	isCommit := func(word string) bool {
+		return strings.ContainsAny(word, "abcdef") && strings.ContainsAny(word, "0123456789") && word != "ed25519"
+	}
+	build := regexp.MustCompile(`(?i)\b(?:(?:earl(?:y|ier)|old(?:er)?|previous|former)\s+(?:builds?|requorum|chart)|` +
+		`(?:earlier|older|previous)\s+(?:versions?|releases?)\s+of\s+requorum|builds?\s+before|commit\s+\d{7,})\b`)
+	all := pages(t)
+	// A commit can also consist of digits alone.
+	released := regexp.MustCompile(`(?m)^## Up to (\w+)`).FindAllStringSubmatch(all["../CHANGELOG.md"], -1)
+	if len(released) == 0 {
+		t.Fatal("CHANGELOG.md names no commit")
+	}
+	for path, text := range all {
+		page, isManual := strings.CutPrefix(path, "../docs/")
+		if !isManual || page == "reference/format.md" {
+			continue
+		}
+		for _, word := range hash.FindAllString(text, -1) {
+			if isCommit(word) || slices.ContainsFunc(released, func(m []string) bool { return m[1] == word }) {
+				t.Errorf("docs/%s names the commit %s", page, word)
+			}
+		}
+		for _, words := range build.FindAllString(text, -1) {
+			t.Errorf("docs/%s names an earlier build: %q", page, words)
 		}
 	}
 }
