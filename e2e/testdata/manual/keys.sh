@@ -1,4 +1,4 @@
-# keys.md, point-in-time.md and defrag.md: etcd runs, and its data is wrong.
+# keys.md and defrag.md: etcd runs, and its data is wrong.
 start_etcd 1
 put /app/config good
 put /app/other good
