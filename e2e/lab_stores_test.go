@@ -99,7 +99,7 @@ func (s *labServer) newSite(t *testing.T, kind string) *site {
 	return site
 }
 
-// deviations are the tests of the suite that a server fails. docs/setup/stores.md lists them.
+// deviations are the tests of the suite that a server fails. docs/reference/stores.md lists them.
 var deviations = map[string]string{
 	"weed Missing": "it returns a folder as an object", "weed Keys": "it takes a backslash for a slash",
 	"rclone Missing": "it deletes a folder as an object",

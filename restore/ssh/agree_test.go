@@ -15,7 +15,7 @@ import (
 	"github.com/requorum/requorum/restore/hostapi"
 )
 
-// requorum logs in exactly if ssh does, apart from the differences in docs/setup/hosts.md.
+// requorum logs in exactly if ssh does, apart from the differences in docs/reference/hosts.md.
 func TestLoginAgreesWithSSH(t *testing.T) {
 	need.Programs(t, "ssh")
 	c := newClient(t)
