@@ -211,6 +211,7 @@ func flipping(t *testing.T, target string, at int64) string {
 func TestDamagedOnTheWay(t *testing.T) {
 	servers := etcdtest.StartCluster(t, etcdtest.Options{})
 	etcdtest.MustFill(t, servers.Client(t), etcdtest.FillOptions{Keys: 6000, ValueSize: 2000, Random: true})
+	servers.WaitHealthy(t) // a follower that lags would be tried after the leader
 	b := newBed(t, servers)
 	var endpoints []string
 	followers := map[string]bool{}
