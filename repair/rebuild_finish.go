@@ -25,8 +25,8 @@ import (
 
 // This file protects a cluster again that serves, and lists what is left for a person.
 
-// agentPatience is how long the last check watches the clients, as status does.
-const agentPatience = 30 * time.Second
+// agentTimeout is how long the last check watches the clients, as status does.
+const agentTimeout = 30 * time.Second
 
 // finish completes the rebuild if the cluster that serves continues the recovered history. An attempt to restore proves
 // nothing, because a client can write to the empty etcd after its failure.
@@ -98,7 +98,7 @@ func (b *Rebuild) complete(ctx context.Context) (err error) {
 		if err := b.awaitInstaller(ctx); err != nil {
 			return err
 		}
-		wait = agentPatience
+		wait = agentTimeout
 	}
 
 	if err := b.protect(ctx); err != nil {
