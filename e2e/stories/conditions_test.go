@@ -41,7 +41,10 @@ func (s *site) isTrue(o offer) bool {
 // After a condition is reworded, the operator would pass over its offer in silence.
 func TestConditionsAreAsked(t *testing.T) {
 	unasked := slices.Concat(trueConditions, falseConditions, outageConditions)
-	err := filepath.WalkDir("../../internal", func(path string, _ fs.DirEntry, err error) error {
+	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
+		if err == nil && slices.Contains([]string{".git", "bin", "dist", "e2e"}, d.Name()) && d.IsDir() {
+			return fs.SkipDir
+		}
 		if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
 			return err
 		}

@@ -3,19 +3,20 @@ package wiring
 import (
 	"testing"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/internal/archive"
 )
 
 // A command that deletes or verifies must read every manifest from its store.
 func TestChooseSurvey(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	type depth struct{ UsesInventory, usesCache bool }
+	type depth struct{ usesInventory, usesCache bool }
 	for command, want := range map[string]depth{
 		"expire": {}, "verify": {}, "config check": {}, "serve": {},
 		"check": {usesCache: true}, "list": {usesCache: true},
-		"backup": {UsesInventory: true}, "get": {UsesInventory: true}, "restore": {UsesInventory: true},
+		"backup": {usesInventory: true}, "get": {usesInventory: true}, "restore": {usesInventory: true},
 	} {
-		var env Env
+		env := Env{Session: new(cluster.Session)}
 		env.ChooseSurvey("requorum " + command)
 		if got := (depth{env.UsesInventory, env.Cache != archive.PrivateCache{}}); got != want {
 			t.Errorf("%s: %+v, want %+v", command, got, want)
