@@ -26,7 +26,7 @@ linters:
         linters: [forbidigo]
       # A command calls one workflow, which lists the stores.
       - path-except: ^cmd/
-        text: history\.Load
+        text: use of `(history\.)?Load
         linters: [forbidigo]
       # Readers return io.EOF itself and not an error that wraps it: that is their contract.
       - source: (==|!=|case) io\.EOF

@@ -14,11 +14,11 @@ import (
 type Role int
 
 const (
-	// A Reader means default if the stores have that cluster or are empty, and otherwise their only one.
+	// Reader means default if the stores have that cluster or are empty, and otherwise their only one.
 	Reader Role = iota
-	// A Restorer does not prefer default to other clusters, which may have newer backups of the same etcd.
+	// Restorer does not prefer default to other clusters, which may have newer backups of the same etcd.
 	Restorer
-	// A Writer means default, and never another cluster that it finds in the stores.
+	// Writer means default, and never another cluster that it finds in the stores.
 	Writer
 )
 

@@ -56,6 +56,7 @@ func (c *Cluster) FinderIn(ctx context.Context, repo *repository.Repository) (*h
 // BarsOnly shows stages on a terminal, and prints no line when they are done.
 type BarsOnly struct{ *progress.Reporter }
 
+// Done removes the bar.
 func (b BarsOnly) Done(string, string) { b.Close() }
 
 // Resolve returns the point that a person asked for.

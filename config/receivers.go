@@ -14,7 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/notify"
 )
 
-// A Set has the receivers of notifications in a configuration.
+// Receivers has the receivers of notifications in a configuration.
 type Receivers struct {
 	notify.Audience
 	receivers []Receiver           // what Targets were made of, in the same order

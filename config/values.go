@@ -10,7 +10,7 @@ import (
 	"github.com/requorum/requorum/internal/setting"
 )
 
-// Types of values that the settings of stores and agents have too.
+// URL and the other types of values are those that the settings of stores and agents have too.
 type (
 	URL       = setting.URL
 	File      = setting.File

@@ -35,7 +35,8 @@ func TestMembersOfOptions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			second := good("b", "1")
 			c.change(&second)
-			err := Options{Members: []hostapi.Placed{{good("a", "0"), noHost{}}, {second, noHost{}}}}.checkMembers()
+			members := []hostapi.Placed{{Member: good("a", "0"), On: noHost{}}, {Member: second, On: noHost{}}}
+			err := Options{Members: members}.checkMembers()
 			if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("%v, want %q", err, c.want)
 			}

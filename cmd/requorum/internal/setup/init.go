@@ -23,7 +23,7 @@ type initFlags struct {
 	encrypt            bool
 	shareSecrets, cron bool
 	dailyCheck         bool
-	pods               config.StatefulSet
+	pods               *config.StatefulSet // nil if the command has no such flags
 	dataDir, sshUser   string
 
 	isRemedy bool // of a repair, which names what is left to do
@@ -85,6 +85,7 @@ it with another CLUSTER name. Both clusters then share the stores and key files,
 }
 
 func (f *initFlags) addStatefulSet(cmd *cobra.Command) {
+	f.pods = new(config.StatefulSet)
 	flags := cmd.Flags()
 	flags.StringVar(&f.pods.Name, "statefulset", "", "the members are the pods of the StatefulSet `NAMESPACE/NAME`")
 	flags.StringVar(&f.pods.Image, "image", "requorum:latest", "with --statefulset: `IMAGE` of this requorum")
@@ -120,8 +121,8 @@ func (f *initFlags) request(env *wiring.Env, name string) setup.InitRequest {
 	r := setup.InitRequest{Source: f.Source, File: env.ConfigFile, Name: name, Load: env.Load, Encrypt: f.encrypt,
 		DataDir: f.dataDir, SSHUser: f.sshUser, Cron: f.cron, DailyCheck: f.dailyCheck,
 		IsInteractive: cli.IsTerminal(env.In), IsBrief: f.isBrief(env)}
-	if f.pods.Name != "" {
-		r.StatefulSet = new(f.pods)
+	if f.pods != nil && f.pods.Name != "" {
+		r.StatefulSet = f.pods
 	}
 	return r
 }
