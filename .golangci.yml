@@ -41,9 +41,6 @@ linters:
       # backup can be opened without requorum, reads no others.
       - text: 'SA1019: filippo\.io/age.* keys are not post-quantum'
         linters: [staticcheck]
-      # procfs recommends netlink, which is faster, but which a sandbox can forbid. The table always works.
-      - text: 'SA1019: .*procfs\.FS\)\.NetTCP6? is deprecated'
-        linters: [staticcheck]
       # A wait for a channel whose error somebody else reports.
       - source: ^\s*<-
         linters: [errcheck]

@@ -1,14 +1,16 @@
 package machine
 
 import (
+	"bufio"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
+	"os"
 	"slices"
 
-	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/restore/hostapi"
@@ -23,26 +25,50 @@ type listener struct {
 
 // listeners returns the listeners in the network namespace of this process.
 func listeners() ([]listener, error) {
-	proc, err := procfs.NewFS("/proc/self") // the service's ProcSubset=pid hides /proc/net
+	const tables = "/proc/self/net/" // the service's ProcSubset=pid hides /proc/net
+	v4, err := readListeners(tables + "tcp")
 	if err != nil {
 		return nil, err
 	}
-	v4, err := proc.NetTCP()
-	if err != nil {
-		return nil, err
-	}
-	v6, err := proc.NetTCP6()
+	v6, err := readListeners(tables + "tcp6")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a kernel without IPv6 has no such table
 		return nil, err
 	}
+	return append(v4, v6...), nil
+}
 
-	var all []listener
-	for _, s := range slices.Concat(v4, v6) {
-		if s.St == unix.BPF_TCP_LISTEN {
-			all = append(all, listener{s.LocalAddr, int(s.LocalPort), fmt.Sprintf("socket:[%d]", s.Inode)})
-		}
+// readListeners reads a table of sockets up to its first connection, because Linux lists the listeners first (see
+// Documentation/networking/proc_net_tcp.rst). procfs reads the whole table, which on a machine with thousands of
+// connections costs more than the rest of a check. Netlink would be as fast, but a sandbox can forbid it.
+func readListeners(table string) (all []listener, _ error) {
+	f, err := os.Open(table)
+	if err != nil {
+		return nil, err
 	}
-	return all, nil
+	defer f.Close()
+
+	lines := bufio.NewScanner(f)
+	lines.Scan() // the header
+	for lines.Scan() {
+		var l listener
+		var state int
+		var address []byte
+		var inode, other string
+		if _, err := fmt.Sscanf(lines.Text(), "%s %x:%x %s %x %s %s %s %s %s %s",
+			&other, &address, &l.port, &other, &state, &other, &other, &other, &other, &other, &inode); err != nil {
+			return nil, fmt.Errorf("read %s: %w", table, err)
+		}
+		if state != unix.BPF_TCP_LISTEN {
+			break
+		}
+
+		for word := range slices.Chunk(address, 4) { // each is printed as a number
+			l.ip = binary.NativeEndian.AppendUint32(l.ip, binary.BigEndian.Uint32(word))
+		}
+		l.socket = "socket:[" + inode + "]"
+		all = append(all, l)
+	}
+	return all, lines.Err()
 }
 
 // Listening returns who listens on the ports of URLs, according to the kernel. It inspects the likely processes first,
