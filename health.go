@@ -1,12 +1,14 @@
 package requorum
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
 
 	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/cluster"
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/timeout"
 
@@ -35,7 +37,7 @@ func (c *Cluster) Check(ctx context.Context) (health Health, err error) {
 		if err != nil {
 			return err
 		}
-		health.Severity = string(result.Worst())
+		health.Severity = string(cmp.Or(result.Worst(), message.OK))
 		for _, p := range result.Problems {
 			health.Problems = append(health.Problems,
 				Problem{Name: string(p.Name), Severity: string(p.Severity), What: p.What, Advice: p.Advice})

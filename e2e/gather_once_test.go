@@ -90,15 +90,20 @@ func TestListingsOfCommands(t *testing.T) {
 		}
 	}
 
-	for _, call := range []string{"backup dcs", "list dcs", "lines dcs", "show dcs", "verify dcs", "get dcs / --prefix",
-		"export dcs -f exported.db", "check dcs", "expire dcs", "drill dcs --plan",
-		"restore dcs --plan --replace-healthy dcs"} {
+	for _, call := range []string{"list dcs", "lines dcs", "show dcs", "verify dcs", "get dcs / --prefix", "check dcs",
+		"export dcs -f exported.db", "drill dcs --plan", "restore dcs --plan --replace-healthy dcs"} {
 		expect(call, 1)
 	}
-	expect("drill dcs", 1)
 
+	const (
+		backup  = 3          // whether to encrypt; before the snapshot; after it
+		restore = 3 + backup // the plan; before the old data is exchanged; the new line
+	)
+	expect("backup dcs", backup)
+	expect("expire dcs", 2) // whether the backups are of this cluster; the deletion
+	expect("drill dcs", 5)  // the choice of etcd and of the state; two of the restore; the readiness
 	s.lose()
-	expect("restore dcs --yes", 1)
+	expect("restore dcs --yes", restore)
 	s.lose()
-	expect("repair dcs --yes", 1)
+	expect("repair dcs --yes", restore+1) // the diagnosis shares the listing of the plan, and the last check has its own
 }

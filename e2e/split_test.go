@@ -63,6 +63,9 @@ func TestWrongValueOnTheBestDisk(t *testing.T) {
 	followers[0].Stop(t)
 	s.putEach("/later/", 1)
 	wrong.WaitHealthy(t)
+	// This commits the database. With the wrong value as its newest, it would be rebuilt from the raft log.
+	_, err := s.Client(t).Defragment(t.Context(), wrong.ClientURL)
+	proofMust(t, err)
 	s.Kill(t)
 	for _, m := range s.Members {
 		if m != wrong && m != followers[0] {
