@@ -100,8 +100,8 @@ func TestListingsOfCommands(t *testing.T) {
 		restore = 3 + backup // the plan; before the old data is exchanged; the new line
 	)
 	expect("backup dcs", backup)
-	expect("expire dcs", 2) // whether the backups are of this cluster; the deletion
-	expect("drill dcs", 5)  // the choice of etcd and of the state; two of the restore; the readiness
+	expect("expire dcs", 2)
+	expect("drill dcs", 5) // it includes a restore, and the readiness
 	s.lose()
 	expect("restore dcs --yes", restore)
 	s.lose()
