@@ -18,6 +18,8 @@ type LiveDrillOperator interface {
 	ConfirmedName() (string, error)
 	// Begin is called when no refusal is left that needs no host.
 	Begin()
+	// Announce is called in the place of Confirm if the name was given, just before the drill starts.
+	Announce()
 	// Confirm asks whether to execute the plan. It is called only without a confirmed name.
 	Confirm(context.Context, restore.Plan) (bool, error)
 }
@@ -60,6 +62,8 @@ func (c *Cluster) LiveDrill(ctx context.Context, r DrillRequest, op LiveDrillOpe
 	}
 	if given == "" {
 		o.Confirm = op.Confirm
+	} else {
+		op.Announce()
 	}
 	return drills.RunLive(ctx, o)
 }

@@ -52,8 +52,12 @@ func newServedCluster(ctx context.Context, c *cluster.Cluster, moments *momentLo
 	if err != nil {
 		return servedCluster{}, err
 	}
+
+	// A check can log in, which changes its session. So the jobs, which copy theirs at any time, get another one.
+	checked := check.TargetOf(c)
+	c = c.WithLog(c.Log())
 	return servedCluster{
-		Config: c.Settings, Check: check.TargetOf(c), Repository: repo, Spool: c.Spool(),
+		Config: c.Settings, Check: checked, Repository: repo, Spool: c.Spool(),
 		Defrag: func(ctx context.Context, log *slog.Logger, repo *repository.Repository) (defrag.Report, error) {
 			return defrag.RunScheduled(ctx, c, log, repo)
 		},

@@ -58,10 +58,9 @@ func (o liveOperator) ConfirmedName() (string, error) {
 func (o liveOperator) Begin() {
 	o.env.OutliveHangup(o.cluster.Spool().Dir, o.cluster.Settings.Name)
 	o.cluster.SayAsking()
-	if o.confirmed != "" {
-		o.env.PrintNote("%s", liveEffects)
-	}
 }
+
+func (o liveOperator) Announce() { o.env.PrintNote("%s", liveEffects) }
 
 // Confirm shows the plan of a live drill, and asks for the name of the cluster.
 func (o liveOperator) Confirm(ctx context.Context, plan restore.Plan) (yes bool, err error) {
