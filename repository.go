@@ -44,8 +44,8 @@ func Backup(ctx context.Context, repo *repository.Repository, config clientv3.Co
 	return c.Backup(ctx, cluster.BackupRequest{})
 }
 
-// RestoreDataDir is [Cluster.RestoreDataDir] for a repository. It needs o.SpoolDir. The notes of the plan include the
-// warnings of the command.
+// RestoreDataDir is [Cluster.RestoreDataDir] for a repository. It needs o.SpoolDir. The notes of the plan say if later
+// writes are unknown.
 func RestoreDataDir(ctx context.Context, repo *repository.Repository, o RestoreOptions) (restore.Plan, error) {
 	if err := checkCall(repo, o.SpoolDir); err != nil {
 		return restore.Plan{}, err
@@ -62,9 +62,9 @@ func RestoreDataDir(ctx context.Context, repo *repository.Repository, o RestoreO
 	if err != nil {
 		return restore.Plan{}, err
 	}
-	plan, err := o.restoreOn(ctx, c)
-	plan.Notes = append(plan.Notes, op.warnings...)
-	return plan, err
+	result, err := o.restoreOn(ctx, c)
+	result.Plan.Notes = append(result.Plan.Notes, op.warnings...)
+	return result.Plan, err
 }
 
 // A warningCollector keeps the warnings that planning gives, one after the other.

@@ -36,7 +36,7 @@ type Options struct {
 	Cluster string // the name in the store; without one, as for a command without CLUSTER
 	Path    string // of the backups inside the store; default the name
 
-	Endpoints                        []string // default 127.0.0.1:2379
+	Endpoints                        []string // default 127.0.0.1:2379, unless a requorum.yaml has this name
 	CA, Cert, Key                    string   // files for TLS
 	ServerName                       string
 	Username, Password, PasswordFile string

@@ -6,14 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"strings"
+	"time"
 
 	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cluster/states"
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/datadir"
+	"github.com/requorum/requorum/restore/summary"
 )
 
 // GetOptions configure [Cluster.Get]. Each is the flag of "requorum get" with the same name.
@@ -45,12 +47,18 @@ func (c *Cluster) Get(ctx context.Context, key string, o GetOptions) iter.Seq2[K
 	return func(yield func(KeyValue, error) bool) {
 		err := c.call(ctx, cluster.Reader, func(ctx context.Context, opened *cluster.Cluster) error {
 			opened.Session.UsesInventory = true
+			if key == "" && !o.Prefix {
+				return message.Usage("the key is empty: for all keys, set Prefix")
+			}
+			if opened.IsByFlags() { // as with --store, only the store is read
+				opened.Settings.Endpoints = nil
+			}
 			past, err := states.Get(ctx, opened, states.GetRequest{Keys: selected, At: o.At})
 			if err != nil {
 				return err
 			}
 			defer past.Close()
-			return yieldKeys(past, yield)
+			return yieldKeys(ctx, past, yield)
 		})
 		if err != nil {
 			yield(KeyValue{}, err)
@@ -58,9 +66,9 @@ func (c *Cluster) Get(ctx context.Context, key string, o GetOptions) iter.Seq2[K
 	}
 }
 
-func yieldKeys(past *states.PastKeys, yield func(KeyValue, error) bool) error {
+func yieldKeys(ctx context.Context, past *states.PastKeys, yield func(KeyValue, error) bool) error {
 	for k, err := range past.All {
-		if err != nil {
+		if err := cmp.Or(err, context.Cause(ctx)); err != nil {
 			return err
 		}
 		value, err := k.Value()
@@ -106,15 +114,15 @@ func (o RestoreOptions) request() cluster.DataDirRequest {
 }
 
 // restoreOn is the restore of both [Cluster.RestoreDataDir] and [RestoreDataDir].
-func (o RestoreOptions) restoreOn(ctx context.Context, c *cluster.Cluster) (restore.Plan, error) {
+func (o RestoreOptions) restoreOn(ctx context.Context, c *cluster.Cluster) (datadir.Result, error) {
 	if o.DataDir == "" {
-		return restore.Plan{}, message.Usage("the data dir is missing")
+		return datadir.Result{}, message.Usage("the data dir is missing")
 	}
 	result, err := c.RestoreDataDir(ctx, o.request(), nil)
 	if errors.Is(err, datadir.ErrNeedsDecision) {
 		err = fmt.Errorf("%w: run requorum restore --data-dir, or set As for a copy with one member", err)
 	}
-	return result.Plan, err
+	return result, err
 }
 
 // Restored describes a data dir that was written.
@@ -122,7 +130,11 @@ type Restored struct {
 	Backup   string // the ID of the backup that the state began with
 	Revision int64  // of the state; the new cluster begins with a much higher one
 	Keys     int64
-	Notes    []string // what the command would print with its plan
+
+	// Summary is what the command prints of its plan: which writes are lost, and all warnings. Show it to the operator.
+	Summary string
+	// FinishFile is for "requorum restore --finish", which verifies and records the restore after etcd has started.
+	FinishFile string
 }
 
 // RestoreDataDir writes the data dir of a cluster with one member, as "requorum restore --data-dir" does. It only reads
@@ -136,12 +148,21 @@ func (c *Cluster) RestoreDataDir(ctx context.Context, o RestoreOptions) (restore
 		if err := (&cluster.Source{SpoolDir: o.SpoolDir, Signers: o.Signers}).Override(opened); err != nil {
 			return err
 		}
-		plan, err := o.restoreOn(ctx, opened)
-		if err == nil {
-			restored = Restored{Backup: plan.Source.ID, Revision: plan.Source.Revision, Keys: plan.Prepared.Keys,
-				Notes: plan.Notes}
+		if opened.HasDefaultEndpoint { // the etcd on this machine can be another cluster
+			opened.Settings.Endpoints = nil
 		}
-		return err
+		result, err := o.restoreOn(ctx, opened)
+		if err != nil {
+			return err
+		}
+
+		var text strings.Builder
+		plan := result.Plan
+		(&summary.Writer{Out: &text, Now: time.Now(), SeenUntil: opened.Queue().SeenUntil}).Plan(plan)
+		restored = Restored{Backup: plan.Source.ID, Revision: plan.Source.Revision, Keys: plan.Prepared.Keys,
+			Summary: text.String(), FinishFile: result.Decision}
+		opened.Note("%s", restored.Summary)
+		return nil
 	})
 	return restored, err
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"strings"
 
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
@@ -17,8 +18,14 @@ type Unattended struct {
 // Log returns the log.
 func (u Unattended) Log() *slog.Logger { return cmp.Or(u.Logger, slog.New(slog.DiscardHandler)) }
 
-// Note logs a line.
-func (u Unattended) Note(format string, args ...any) { u.Log().Info(fmt.Sprintf(format, args...)) }
+// Note logs a line, at the level that its label shows.
+func (u Unattended) Note(format string, args ...any) {
+	if text, isWarning := strings.CutPrefix(fmt.Sprintf(format, args...), "warning: "); isWarning {
+		u.Log().Warn(text)
+	} else {
+		u.Log().Info(text)
+	}
+}
 
 // Warn logs a warning.
 func (u Unattended) Warn(n progress.FailureNote) { u.Log().Warn(n.Text) }

@@ -136,4 +136,11 @@ func TestGoClusterRefuses(t *testing.T) {
 			t.Errorf("%d keys at %q, want %d", keys, at, want)
 		}
 	}
+
+	s.lose()
+	restored, err := configured.RestoreDataDir(ctx, requorum.RestoreOptions{DataDir: dir})
+	proofMust(t, err)
+	if _, err := os.Stat(restored.FinishFile); err != nil || !strings.Contains(restored.Summary, restored.Backup) {
+		t.Errorf("the result lacks its summary or its file: %+v, %v", restored, err)
+	}
 }

@@ -25,6 +25,7 @@ func main() {
 	}
 
 	restored := must(c.RestoreDataDir(ctx, requorum.RestoreOptions{DataDir: os.Args[3], As: "copy"}))
+	fmt.Print(restored.Summary)
 	fmt.Println("restored", restored.Keys, "keys")
 }
 
