@@ -35,7 +35,7 @@ const (
 //
 // If two other members agree against m, the error is a memberError. With Prove, a difference that no third member
 // decides is [ErrVerify].
-func (r *backupRun) compare(ctx context.Context, source *clusterState, m etcd.MemberStatus,
+func (r *backupRun) compare(ctx context.Context, source *clusterState, m etcd.MemberStatus, spool *spoolFile,
 	earlier, manifest *catalog.Manifest) error {
 	isIt := func(s etcd.MemberStatus) bool { return s.MemberID == m.MemberID }
 	d, own := source.difference, etcd.Hash(manifest.HashKV)
@@ -63,7 +63,7 @@ func (r *backupRun) compare(ctx context.Context, source *clusterState, m etcd.Me
 	if r.Prove || len(others) > 0 && source.isLarge {
 		done = r.startStage(StageProve, 0)
 	}
-	proof, err := r.vote(ctx, source, memberHash{m, own}, others)
+	proof, err := r.vote(ctx, source, memberHash{m, own}, spool, others)
 	done(proof.Detail)
 	switch {
 	case err != nil:
@@ -105,7 +105,7 @@ type memberHash struct {
 
 // vote hashes one of the other members after the other, until two members agree, and notes them in source. If no two
 // agree, the proof has the reason.
-func (r *backupRun) vote(ctx context.Context, source *clusterState, own memberHash,
+func (r *backupRun) vote(ctx context.Context, source *clusterState, own memberHash, spool *spoolFile,
 	others []etcd.MemberStatus) (catalog.Proof, error) {
 	hashes := []memberHash{own}
 	failure := errors.New("no other member can be used")
@@ -120,6 +120,12 @@ func (r *backupRun) vote(ctx context.Context, source *clusterState, own memberHa
 				break
 			}
 			continue
+		}
+
+		if isFirstDifference := len(hashes) == 1 && hash != own.hash; isFirstDifference {
+			if err := spool.checkTrailer(); err != nil {
+				return catalog.Proof{Detail: "failed"}, err
+			}
 		}
 
 		at := slices.IndexFunc(hashes, func(h memberHash) bool { return h.hash == hash })

@@ -2,6 +2,7 @@ package backup_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,7 +21,10 @@ import (
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/timeout"
+	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/memory"
 )
 
 // changeValue changes a value in the database file of a member, as a faulty disk does. The file stays well-formed.
@@ -207,12 +211,25 @@ func flipping(t *testing.T, target string, at int64) string {
 	return "http://" + l.Addr().String()
 }
 
-// The trailer reveals a stream that was damaged on its way; the next member's is taken.
+// A lateReader is a store that begins to read a database only after a while.
+type lateReader struct{ storage.Store }
+
+func (s lateReader) Put(ctx context.Context, key string, r io.Reader) (storage.Object, error) {
+	if strings.Contains(key, "/db.") {
+		if err := timeout.Sleep(ctx, 2*time.Second); err != nil {
+			return storage.Object{}, err
+		}
+	}
+	return s.Store.Put(ctx, key, r)
+}
+
+// The trailer reveals a stream that was damaged on its way; the next member's is taken. No member is blamed, also if
+// the comparison with the others ends before the upload has reached the trailer.
 func TestDamagedOnTheWay(t *testing.T) {
 	servers := etcdtest.StartCluster(t, etcdtest.Options{})
 	etcdtest.MustFill(t, servers.Client(t), etcdtest.FillOptions{Keys: 6000, ValueSize: 2000, Random: true})
 	servers.WaitHealthy(t) // a follower that lags would be tried after the leader
-	b := newBed(t, servers)
+	b := newBed(t, servers, lateReader{memory.New(time.Now)})
 	var endpoints []string
 	followers := map[string]bool{}
 	for _, m := range servers.Followers(t) {
@@ -230,11 +247,14 @@ func TestDamagedOnTheWay(t *testing.T) {
 	if followers[r.Member.Name] || !strings.Contains(strings.Join(r.Warnings, "\n"), "could not be backed up") {
 		t.Errorf("taken from %s, warnings %q", r.Member.Name, r.Warnings)
 	}
+	if len(r.Alerts) > 0 {
+		t.Errorf("a member is blamed for the damage: %q", r.Alerts)
+	}
 	if v, err := b.verify(t, r.ID, backup.ScopeFull); err != nil || !v.OK {
 		t.Errorf("%+v, %v", v, err)
 	}
 	if len(b.runs(t)) != 2 || r.SealedWarnings+len(r.Manifest.Warnings) != 2 {
-		t.Errorf("%d records, warnings in the manifest %q", len(b.runs(t)), r.Manifest.Warnings)
+		t.Errorf("%d records, warnings %q, of which the manifest has %q", len(b.runs(t)), r.Warnings, r.Manifest.Warnings)
 	}
 }
 

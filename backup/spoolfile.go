@@ -75,6 +75,16 @@ func (s *spoolFile) closeAfterUpload(ctx context.Context) {
 	}
 }
 
+// checkTrailer hashes the complete file. The upload does that, too, but can be later. The file may have been damaged on
+// its way, so this comes before a member or its history is blamed for the contents.
+func (s *spoolFile) checkTrailer() error {
+	sum := dbfile.NewSum()
+	if _, err := io.Copy(sum, io.NewSectionReader(s.contents, 0, s.readable)); err != nil {
+		return err
+	}
+	return sum.CheckTrailer()
+}
+
 // read returns a reader of the file from its start. The reader waits for bytes that are not written yet, until ctx
 // ends. It reports the number of new bytes to advance. The caller closes it.
 func (s *spoolFile) read(ctx context.Context, advance func(n int64)) *spoolReader {

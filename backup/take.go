@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"time"
@@ -231,8 +230,11 @@ func (r *backupRun) streamAndCheck(ctx context.Context, source *clusterState, m 
 	continued := previous
 	if contradicts {
 		continued = nil
+		if err := spool.checkTrailer(); err != nil {
+			return manifest, facts, err
+		}
 	}
-	if err := r.compare(ctx, source, m, continued, &manifest); err != nil {
+	if err := r.compare(ctx, source, m, spool, continued, &manifest); err != nil {
 		return manifest, facts, err
 	}
 	if contradicts {
@@ -265,9 +267,8 @@ func explain(ctx context.Context, m etcd.MemberStatus, spool *spoolFile, err err
 	if _, damaged := errors.AsType[*dbfile.CheckError](err); !damaged {
 		return err
 	}
-	sum := dbfile.NewSum()
-	if _, readErr := io.Copy(sum, io.NewSectionReader(spool.contents, 0, spool.readable)); readErr == nil {
-		err = cmp.Or(sum.CheckTrailer(), err)
+	if trailerErr := spool.checkTrailer(); errors.As(trailerErr, new(*dbfile.CheckError)) {
+		err = trailerErr
 	}
 	return memberError{fmt.Errorf("the database of %s: %w", m.Label(), err)}
 }
