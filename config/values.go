@@ -10,7 +10,9 @@ import (
 	"github.com/requorum/requorum/internal/setting"
 )
 
-// URL and the other types of values are those that the settings of stores and agents have too.
+// The settings of stores and agents have these types of values, too.
+//
+//nolint:revive // package setting documents each
 type (
 	URL       = setting.URL
 	File      = setting.File
