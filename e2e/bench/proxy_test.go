@@ -22,8 +22,9 @@ type countingProxy struct {
 	endpoint string
 	latency  atomic.Int64 // the time.Duration that is added to each request
 
-	mu   sync.Mutex
-	seen requests
+	mu        sync.Mutex
+	seen      requests
+	abandoned requests // whose client has left before the response
 }
 
 func startProxy(t testing.TB, endpoint string) *countingProxy {
@@ -45,6 +46,7 @@ func startProxy(t testing.TB, endpoint string) *countingProxy {
 		p.mu.Lock()
 		p.seen = append(p.seen, parseRequest(r))
 		p.mu.Unlock()
+		defer p.noteAbandoned(r)
 		time.Sleep(time.Duration(p.latency.Load()))
 		forward.ServeHTTP(w, r)
 	}))
@@ -54,11 +56,32 @@ func startProxy(t testing.TB, endpoint string) *countingProxy {
 	return p
 }
 
+func (p *countingProxy) noteAbandoned(r *http.Request) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if r.Context().Err() != nil {
+		p.abandoned = append(p.abandoned, parseRequest(r))
+	}
+}
+
+// answered returns the requests since the last take, without those that their client has given up, as at a timeout.
+func (p *countingProxy) answered() requests {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	all := slices.Clone(p.seen)
+	for _, r := range p.abandoned {
+		if i := slices.Index(all, r); i >= 0 {
+			all = slices.Delete(all, i, i+1)
+		}
+	}
+	return all
+}
+
 // take returns the requests since the last call.
 func (p *countingProxy) take() (seen requests) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	seen, p.seen = p.seen, nil
+	seen, p.seen, p.abandoned = p.seen, nil, nil
 	return seen
 }
 

@@ -86,7 +86,7 @@ func TestRequests(t *testing.T) {
 			get(route)
 		}
 		result := serve.Kill(t)
-		made := s.proxy.take()
+		made := s.proxy.answered()
 		t.Logf("%d requests: %v", len(made), made)
 		again := slices.DeleteFunc(made.repeated(), func(r request) bool {
 			return r.group() != "GET snapshots manifest.json" && (r.group() != "GET runs" || !strings.HasSuffix(r.key, ".json"))
