@@ -8,4 +8,6 @@
 // Database files are untrusted: a child process of the same binary opens them. So every program and every test binary
 // that uses this package begins with RunChild of package [github.com/requorum/requorum], whose Backup also connects to
 // etcd for [Take].
+//
+// Its names can change. Programs use package requorum.
 package backup

@@ -7,4 +7,6 @@
 // a connection nor a clock.
 //
 // A value that could not be measured is unknown. It causes no problem, and does not count as zero.
+//
+// Its names can change. Programs use package requorum.
 package check

@@ -6,6 +6,8 @@
 // docs/reference/configuration.md (a test compares them) and the writer of recovered files use the same tags.
 //
 // Only cmd imports this package; it hands plain values on to the others.
+//
+// Its names can change. Programs use package requorum.
 package config
 
 import (

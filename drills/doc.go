@@ -6,4 +6,6 @@
 //
 // A live drill does the same on the real members, and loses no write. Every drill ends with a [Report], as JSON and as
 // an HTML page, which can be signed. DESIGN.md describes the rules.
+//
+// Its names can change. Programs use package requorum.
 package drills

@@ -6,4 +6,6 @@
 // A [Plan] is data. It is saved on every host before anything changes there, and each of its steps is judged done by
 // what the hosts themselves show, so running the same plan again after a crash, from this machine or another, is always
 // safe. DESIGN.md has the states, the invariants and the state after a crash at each point.
+//
+// Its names can change. Programs use package requorum.
 package restore

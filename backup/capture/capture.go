@@ -3,6 +3,8 @@
 //
 // Three kinds of goroutines share the work, so that none slows another: a session reads the watch and fills the queue,
 // an uploader for each store sends the queue, and the guard completes each store, by copies or with a backup.
+//
+// Its names can change. Programs use package requorum.
 package capture
 
 import (

@@ -1,4 +1,6 @@
 // Package exitcode classifies errors by the exit codes of the program. Reports of drills and repairs store them, too.
+//
+// Its names can change. Programs use package requorum.
 package exitcode
 
 import (

@@ -1,4 +1,6 @@
 // Package missed compares the running cluster with stored writes that a restore did not see.
+//
+// Its names can change. Programs use package requorum.
 package missed
 
 import (

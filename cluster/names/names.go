@@ -1,5 +1,7 @@
 // Package names finds the clusters in a store. A name is a cluster: a command with a name reads and writes only below
 // it, except for the pair in pair.go.
+//
+// Its names can change. Programs use package requorum.
 package names
 
 import (

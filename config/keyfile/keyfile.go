@@ -1,6 +1,8 @@
 // Package keyfile replaces the age key in an identity file. The file keeps every key and every signer, so it stays the
 // one file that a new machine needs. The file and the recipients together show how far a rotation is, so each step can
 // be repeated after an interruption.
+//
+// Its names can change. Programs use package requorum.
 package keyfile
 
 import (

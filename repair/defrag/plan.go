@@ -1,5 +1,7 @@
 // Package defrag frees space in the databases of a cluster that serves. It keeps no journal, because each step can be
 // repeated.
+//
+// Its names can change. Programs use package requorum.
 package defrag
 
 import (

@@ -4,4 +4,6 @@
 //
 // Objects are written only through the API server, and without a record: each call compares the past state with what
 // exists, so a second call continues.
+//
+// Its names can change. Programs use package requorum.
 package undelete

@@ -1,3 +1,4 @@
+// Its names can change. Programs use package requorum.
 package datadir
 
 import (

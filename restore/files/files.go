@@ -1,5 +1,7 @@
 // Package files collects the files that are stored with a backup, such as the certificates of Kubernetes, and puts them
 // back on the hosts.
+//
+// Its names can change. Programs use package requorum.
 package files
 
 import (

@@ -17,6 +17,8 @@
 // A data dir that is a mount point, that is a container's, or that has other files than the member's, keeps its place:
 // D/member is exchanged inside it. A WAL dir outside what is exchanged has its own .staged-RUN and .before-RUN beside
 // it. In a pod whose volume is D, the state is in D/.requorum.
+//
+// Its names can change. Programs use package requorum.
 package local
 
 import (

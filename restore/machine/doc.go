@@ -9,4 +9,6 @@
 // [FlagsOfProcess] reads the settings of a running server. [LaunchOfUnit], [LaunchOfContainer], [LaunchOfCommand] and
 // [Launch.AddPod] read what would start one, and [FlagsOf] converts the settings to paths of this machine. Neither this
 // nor the search for servers changes anything. The search for Patroni nodes needs neither etcd nor a running Patroni.
+//
+// Its names can change. Programs use package requorum.
 package machine

@@ -11,6 +11,8 @@
 //
 // The protocol between a restore and its agents, [AgentHost], does not depend on how they are reached: by SSH, or by
 // exec in a pod.
+//
+// Its names can change. Programs use package requorum.
 package ssh
 
 import (

@@ -1,4 +1,6 @@
 // Package statefulset restores an etcd whose members are the pods of a StatefulSet. DESIGN.md has the reasons.
+//
+// Its names can change. Programs use package requorum.
 package statefulset
 
 import (

@@ -2,6 +2,8 @@
 //
 // Blobs are created with If-None-Match. Each request has an MD5, which the service checks. It does not check that of a
 // whole blob, so objects are confirmed by reading them back.
+//
+// Its names can change. Programs use package requorum.
 package azure
 
 import (
