@@ -1,4 +1,3 @@
-// Its names can change. Programs use package requorum.
 package datadir
 
 import (

@@ -7,4 +7,6 @@
 //
 // [Export] writes a snapshot for distributions that restore etcd with commands of their own. It has the changes that a
 // restore makes: outdated leased keys are removed, and the revision is raised.
+//
+// Its names can change. Programs use package requorum.
 package datadir
