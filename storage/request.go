@@ -7,10 +7,11 @@ import "context"
 // It travels in the context, because that alone passes a decorator that has only the four methods. Another program's
 // decorator would otherwise drop a lock or a version, without any error.
 type Request struct {
-	History      bool   // see [WithHistory]
-	Version      string // see [WithVersion]
-	Lock         bool   // see [WithLock]
-	UniformNames bool   // see [WithUniformNames]
+	History        bool   // see [WithHistory]
+	Version        string // see [WithVersion]
+	Lock           bool   // see [WithLock]
+	UniformNames   bool   // see [WithUniformNames]
+	ExpectsHistory bool   // see [WithHistoryNext]
 	// Folders lets List yield one object for all that are in a folder directly below its prefix. The key of this object
 	// is the folder, with a slash at its end. See [ListFolder].
 	Folders bool
@@ -36,6 +37,12 @@ func withRequest(ctx context.Context, change func(*Request)) context.Context {
 // WithHistory makes List include hidden keys and set Object.History, if versions can be listed.
 func WithHistory(ctx context.Context) context.Context {
 	return withRequest(ctx, func(r *Request) { r.History = true })
+}
+
+// WithHistoryNext announces that a listing [WithHistory] follows. A store that must first find out whether it has
+// versions does that during this listing.
+func WithHistoryNext(ctx context.Context) context.Context {
+	return withRequest(ctx, func(r *Request) { r.ExpectsHistory = true })
 }
 
 // WithVersion makes Get read one version. An empty id is the present one.

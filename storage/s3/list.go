@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awsmiddleware "github.com/aws/aws-sdk-go-v2/aws/middleware"
@@ -28,6 +29,12 @@ const trustedAfter = 10_000
 func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
 	byKey := func(a, b storage.Object) int { return strings.Compare(a.Key, b.Key) }
 	return func(yield func(storage.Object, error) bool) {
+		if storage.RequestOf(ctx).ExpectsHistory {
+			var asking sync.WaitGroup
+			asking.Go(func() { _, _ = s.mayHaveVersions(ctx) }) // after an error, the next listing asks again
+			defer asking.Wait()
+		}
+
 		var held []storage.Object
 		last, inOrder, passed := "", true, false
 		list, enough := s.listUnsorted, trustedAfter

@@ -212,8 +212,14 @@ func withServerName(client aws.HTTPClient, name string) aws.HTTPClient {
 	return buildable.WithTransportOptions(func(t *http.Transport) { t.TLSClientConfig.ServerName = name })
 }
 
+// idleConnections is the number of connections that are kept for later requests. It exceeds the requests that a command
+// sends at once; with the SDK's 10, most downloads of small objects would pay for a new connection and TLS handshake.
+const idleConnections = 128
+
 func newTransport(ca string) (*awshttp.BuildableClient, error) {
-	c := awshttp.NewBuildableClient().WithTransportOptions(network.UseProxy)
+	c := awshttp.NewBuildableClient().WithTransportOptions(network.UseProxy, func(t *http.Transport) {
+		t.MaxIdleConns, t.MaxIdleConnsPerHost = idleConnections, idleConnections
+	})
 	if ca == "" {
 		return c, nil
 	}
