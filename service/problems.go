@@ -78,10 +78,7 @@ func (op *openProblems) replace(
 		}
 	}
 	for _, p := range problems {
-		if op.complete != nil && p.Offer != nil {
-			p.Advise(p.Offer.Map(op.complete).Choices...)
-		}
-
+		p = op.completed(p)
 		old, known := s.alerts[p.Name]
 		if known && old.Equal(p) {
 			continue
@@ -93,6 +90,14 @@ func (op *openProblems) replace(
 		s.alerts[p.Name] = alert
 		op.report(alert)
 	}
+}
+
+// completed returns a problem whose commands work as they are printed.
+func (p *openProblems) completed(f message.Finding) message.Finding {
+	if p.complete != nil && f.Offer != nil {
+		f.Advise(f.Offer.Map(p.complete).Choices...)
+	}
+	return f
 }
 
 // reportEnd reports that an alert has ended. Metrics and notifications know only its name, so they get the alert of

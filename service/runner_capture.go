@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/backup/capture"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -24,6 +25,8 @@ type captureHooks struct {
 	Tried func()
 	// StoreIsBack has the stores listed, so that the problem of an outage ends with the outage.
 	StoreIsBack func()
+	// Stores receives the state of each store, as often as Report.
+	Stores func([]capture.StoreStatus)
 }
 
 const (
@@ -76,6 +79,7 @@ func (cr *clusterRunner) capture(ctx context.Context, stop <-chan struct{}, c cl
 			Report:      report,
 			Tried:       sync.OnceFunc(func() { close(tried) }),
 			StoreIsBack: func() { signal(cr.listNow) },
+			Stores:      func(all []capture.StoreStatus) { cr.duringTerm(term, func() { cr.noteUnreachable(all) }) },
 		})
 	}()
 	select {

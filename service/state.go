@@ -319,6 +319,10 @@ type Observation struct {
 	Members []MemberState // for the page
 	Agents  []AgentState  // for the page; nil: unknown
 
+	// Present has, for the page, those of Problems that this observation contradicts, with its own words. The zero
+	// Finding means that it does not show the problem.
+	Present map[message.Code]message.Finding
+
 	Detail json.RawMessage // for the API, may be nil
 	// Accepted is called if this replica still works for the cluster. It can be nil.
 	Accepted func()

@@ -288,6 +288,20 @@ func (w *watcher) compareHistory(ctx context.Context, o *diagnosis.Survey) {
 	w.fall = catalog.Seen{}
 }
 
+// recordFall records that the cluster lacks revisions which capture has seen.
+func (cw clusterWork) recordFall(ctx context.Context, client *etcd.Client, fall catalog.Seen) error {
+	statuses, err := client.Status(ctx)
+	w := watcher{client: client, repo: cw.Repository, histories: cw.histories, fall: fall,
+		log: cw.program.Log.With("cluster", cw.Config.Name)}
+	if w.compareHistory(ctx, &diagnosis.Survey{Statuses: statuses, Time: fall.Time}); !w.fall.Time.IsZero() {
+		if h := cw.histories.load(ctx); len(h.Snaps) > 0 || h.SnapsErr != nil {
+			err = errors.New("that is not recorded in a store yet")
+		}
+	}
+	cw.wentBack.Store(true)
+	return err
+}
+
 // record stores a line, and reports whether a store has taken it.
 func (w *watcher) record(ctx context.Context, line catalog.Line) bool {
 	line.Cluster = w.repo.Cluster()
