@@ -13,11 +13,9 @@ import (
 	"github.com/requorum/requorum/backup/capture"
 	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/internal/archive"
-	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/timeout"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
 // captureGrace is how long capture may need after its start, beyond two intervals, before the RPO counts.
@@ -32,19 +30,10 @@ func (cw clusterWork) capture(ctx context.Context, service captureHooks) {
 		Interval: interval, Repository: cw.Repository, Machine: cw.program.Host, Log: log,
 		Backup: service.Backup, Tried: service.Tried, StoreIsBack: service.StoreIsBack,
 		Queue: archive.QueueIn(cw.Spool.Dir, cw.Config.QueueName()), Listed: cw.listed,
-		Connect: func() (*etcd.Client, error) { return cw.Check.Connect(nil) },
-		WentBack: func(ctx context.Context, client *etcd.Client, fall catalog.Seen) error {
-			statuses, err := client.Status(ctx)
-			w := watcher{client: client, repo: cw.Repository, histories: cw.histories, log: log, fall: fall}
-			if w.compareHistory(ctx, &diagnosis.Survey{Statuses: statuses, Time: fall.Time}); !w.fall.Time.IsZero() {
-				if h := cw.histories.load(ctx); len(h.Snaps) > 0 || h.SnapsErr != nil {
-					err = errors.New("that is not recorded in a store yet")
-				}
-			}
-			cw.wentBack.Store(true)
-			return err
-		},
+		Connect:  func() (*etcd.Client, error) { return cw.Check.Connect(nil) },
+		WentBack: cw.recordFall,
 		Report: func(s capture.Status) {
+			service.Stores(s.Stores)
 			service.Report(s.Stored, append(alert.judge(s, time.Now()), lockProblems(s)...)...)
 		},
 	})
