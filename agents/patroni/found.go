@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"net/http"
 	"slices"
 	"time"
 	"unicode/utf8"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/network"
 )
 
 // This file gives each scope that is not configured a [Scope] of its own, so that a restore holds it. Clients of etcd
@@ -91,9 +91,7 @@ var errLogin = errors.New("the REST API wants other credentials")
 
 // isRejected reports whether a request has failed for lack of a password, an authority or a client certificate.
 func isRejected(err error) bool {
-	op, isOp := errors.AsType[*net.OpError](err)
-	isAlert := isOp && op.Op == "remote error" // crypto/tls exports no type for the alert of a server
-	return isAlert || errors.Is(err, errLogin) || errors.Is(err, http.ErrSchemeMismatch) ||
+	return network.IsTLSAlert(err) || errors.Is(err, errLogin) || errors.Is(err, http.ErrSchemeMismatch) ||
 		errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, new(tls.RecordHeaderError))
 }
 

@@ -88,8 +88,7 @@ func (e *endpoint) diagnosePlain(ctx context.Context, conn net.Conn) *diagnosis 
 			InsecureSkipVerify: true, NextProtos: []string{"h2"},
 		})
 		err := handshake.HandshakeContext(ctx)
-		var alert *net.OpError
-		if err == nil || errors.As(err, &alert) && alert.Op == "remote error" {
+		if err == nil || network.IsTLSAlert(err) {
 			return &diagnosis{
 				what:      "the server speaks TLS",
 				advice:    "write the endpoint as https://" + e.host + " and configure tls",
@@ -217,7 +216,7 @@ func (e *endpoint) diagnoseHandshake(err error) *diagnosis {
 		return diagnoseExpired(invalid.Cert)
 	case errors.As(err, &host):
 		return e.diagnoseHostname(host.Certificate)
-	case errors.As(err, &remote) && remote.Op == "remote error":
+	case network.IsTLSAlert(err) && errors.As(err, &remote):
 		return e.diagnoseAlert(remote.Err)
 	case isClosedByServer(err):
 		return &diagnosis{what: "the server closed the connection after the TLS handshake",

@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/etcd"
+	"github.com/requorum/requorum/internal/network"
 	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/restore/machine"
 )
@@ -203,8 +204,7 @@ func (d *memberDirs) answersPeers(ctx context.Context, flags *hostapi.Flags) boo
 			_ = response.Body.Close() // that there is one is the answer
 			return true
 		}
-		var remote *net.OpError
-		if errors.As(err, &remote) && remote.Op == "remote error" { // it wants a certificate
+		if network.IsTLSAlert(err) { // it wants a certificate
 			return true
 		}
 	}
