@@ -165,7 +165,8 @@ func (sf *sourceFinder) suggestEmpty(ctx context.Context, history *storedHistory
 		return err
 	}
 	if history.Unlisted() != nil {
-		return &message.Error{Err: err, Offer: message.Of(decide.EmptyWithoutStore(message.Switch("--empty"))...)}
+		choices := decide.EmptyWithoutStore(history.Unlisted(), message.Switch("--empty"))
+		return &message.Error{Err: err, Offer: message.Of(choices...)}
 	}
 	return fmt.Errorf("%w\n  if this etcd had nothing but Patroni's state, a new, empty one is enough: %s", err,
 		sf.commandLine("restore", "--empty"))

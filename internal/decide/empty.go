@@ -84,10 +84,10 @@ func (m MemberRemains) find(r Request) []Objection {
 // notPatronis is what an empty cluster loses.
 const notPatronis = "every key that Patroni does not write again"
 
-// EmptyWithoutStore returns the choices for a cluster without data whose store does not answer. flags are those that
-// the call lacks for an empty cluster, except for the answer.
-func EmptyWithoutStore(flags ...message.Flag) []message.Choice {
-	return []message.Choice{message.After("bring the store back"),
+// EmptyWithoutStore returns the choices for a cluster without data whose store cannot be listed. unlisted is the error,
+// or nil. flags are those that the call lacks for an empty cluster, except for the answer.
+func EmptyWithoutStore(unlisted error, flags ...message.Flag) []message.Choice {
+	return []message.Choice{message.After(history.AdviseUnlisted(unlisted)),
 		message.Repeat(append(flags, discardBackups.flag())...).OnlyIf("Patroni cannot wait for the store").
 			Losing(notPatronis + ", and all users and roles; backups and old data dirs stay where they are")}
 }
@@ -97,7 +97,7 @@ func findUnreadableBackups(f Facts, _ Request) (all []Objection) {
 		return nil
 	}
 	if f.Remains.StoreError != "" {
-		choices := EmptyWithoutStore()
+		choices := EmptyWithoutStore(nil)
 		all = append(all, Objection{
 			What:    "not every store answered, so there may be a backup: " + f.Remains.StoreError,
 			Risk:    "a new, empty etcd has nothing of what the backup has",

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,7 +35,8 @@ type Holding struct {
 	Backups int // without the copies that a command has saved before it changed something
 	Newest  catalog.Snapshot
 
-	isBucket bool
+	isBucket         bool
+	lacksCredentials bool // that is why it is unreachable
 }
 
 // Holdings are the stores of one cluster, in the order of the configuration.
@@ -59,7 +61,7 @@ func HoldingsOf(names []string, snaps []catalog.Snapshot, unlisted error) (all H
 			case errors.Is(e, repository.ErrHidden):
 				s.State = StoreObscured
 			case s.State != StoreObscured:
-				s.State = StoreUnreachable
+				s.State, s.lacksCredentials = StoreUnreachable, errors.Is(e, storage.ErrNoCredentials)
 			}
 		}
 		all = append(all, s)
@@ -144,6 +146,16 @@ func DescribeUnreachable(store string) string {
 	return "store " + store + " does not answer, and may have newer backups"
 }
 
+// AdviseUnlisted returns what the operator does about the error of a listing.
+func AdviseUnlisted(err error) string {
+	for _, e := range repository.StoreErrors(err) {
+		if cause, ok := errors.AsType[*storage.Error](e); ok && errors.Is(cause, storage.ErrNoCredentials) {
+			return cmp.Or(cause.Advice, "give the store's credentials")
+		}
+	}
+	return "bring the store back"
+}
+
 // Unseen returns why the backups of each store that is neither [StoreKnown] nor [StoreNew] could not be read.
 func (all Holdings) Unseen() (reasons []string) {
 	for _, s := range all {
@@ -155,7 +167,11 @@ func (all Holdings) Unseen() (reasons []string) {
 			}
 			reasons = append(reasons, reason)
 		case StoreUnreachable:
-			reasons = append(reasons, "store "+s.Name+" does not answer")
+			reason := "store " + s.Name + " does not answer"
+			if s.lacksCredentials {
+				reason = "no credentials were found for store " + s.Name
+			}
+			reasons = append(reasons, reason)
 		case StoreObscured:
 			reasons = append(reasons, "something in store "+s.Name+" can hide backups")
 		}
