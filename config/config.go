@@ -52,8 +52,9 @@ type Config struct {
 
 // Connection is how to reach an etcd.
 type Connection struct {
-	Endpoints []URL `yaml:"endpoints"`
-	Access    `yaml:",inline"`
+	Endpoints     []URL `yaml:"endpoints"`
+	EndpointsFrom File  `yaml:"endpoints_from"`
+	Access        `yaml:",inline"`
 }
 
 // Cluster is one etcd cluster: how to reach it, where its backups go, when, how long they are kept, and where

@@ -150,6 +150,7 @@ func decode(r *reader, root *yaml.Node) (*Config, error) {
 	c.at, c.bad, c.absent = r.at, r.bad, r.absent
 	c.Misplaced, c.Warnings = r.misplaced, slices.Clone(r.misplaced)
 	c.derive()
+	c.readEndpointsFrom(r)
 	if r.isRecovered {
 		c.findAwaitedFiles()
 	}
