@@ -20,6 +20,7 @@ type clusterRunner struct {
 	stop    chan struct{} // closed when no more runs must begin
 	listNow chan struct{} // asks for the stores to be listed
 	drills  sync.Map      // events for the page, by the IDs of drills
+	past    pastCache     // for the timeline and the trends of the page
 
 	checks singleflight.Group // of the API
 
