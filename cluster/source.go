@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"net"
 	"net/url"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/internal/network"
 )
 
 // A Source describes a cluster and its stores without a configuration file. Each field is the flag with its name.
@@ -85,13 +85,16 @@ const DefaultEndpoint = "127.0.0.1:2379"
 // HasTLS reports whether a flag shows that etcd speaks TLS.
 func (s *Source) HasTLS() bool { return s.CA != "" || s.Cert != "" || s.ServerName != "" }
 
-// otherScheme matches stores as other programs write them, such as s3:HOST/BUCKET and sftp:HOST:/PATH.
+// otherScheme matches stores as other programs write them, such as s3:HOST/BUCKET.
 var otherScheme = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*:`)
 
 // CompleteURLs turns store directories into file URLs, and adds the scheme that etcd speaks to endpoints such as
 // localhost:2379.
 func (s *Source) CompleteURLs() error {
 	for i, store := range s.Stores {
+		if err := refuseRemoteDir(store); err != nil {
+			return err
+		}
 		if strings.Contains(store, "://") || strings.TrimSpace(store) == "" {
 			continue
 		}
@@ -135,9 +138,7 @@ func speaksTLS(address string) bool {
 	dialer := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // nothing is sent or read
 	conn, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
-		// A server that asks for a client certificate may end the handshake with an alert.
-		_, alert := errors.AsType[tls.AlertError](err)
-		return alert
+		return network.IsTLSAlert(err) // as from a server that asks for a client certificate
 	}
 	_ = conn.Close() // nothing was sent
 	return true

@@ -77,7 +77,7 @@ func (a *App) choicesByKind(err error) []message.Choice {
 	case errors.Is(err, restore.ErrPartly), isOfStore && isPartlyDone: // it must not be repeated
 		return []message.Choice{message.Run("check").Noting("shows what is left to do")}
 	case errors.As(err, new(history.UnlistedError)):
-		return []message.Choice{message.After("bring the store back")}
+		return []message.Choice{message.After(history.AdviseUnlisted(err))}
 	case errors.As(err, new(cluster.NotInBackupsError)):
 		return []message.Choice{list.Noting("shows the backups; --at also accepts the ID of one")}
 	case errors.Is(err, restore.ErrNothingToRestore):
