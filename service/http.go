@@ -22,6 +22,9 @@ type api struct {
 	Service *service
 	Metrics http.Handler // can be nil
 
+	// Notices returns [Status.Notices]. It can be nil.
+	Notices func() []string
+
 	// Token returns the token that callers must send as "Authorization: Bearer". It is read for each request, so a new
 	// token counts immediately. Without it, everyone who reaches the listener can read, and no one can start anything.
 	// Then the listener must be on loopback.

@@ -212,6 +212,7 @@ type Status struct {
 	Metrics  bool   // whether /metrics exists
 	Clusters []ClusterState
 	Alerts   []Alert
+	Notices  []string // sentences about what keeps alerts from reaching people; they are not counted as problems
 }
 
 func (a api) status() Status {
@@ -219,6 +220,9 @@ func (a api) status() Status {
 		Metrics: a.Metrics != nil, Clusters: a.Service.states(), Alerts: a.Service.problems.list("")}
 	if err := a.Service.Ready(); err != nil {
 		s.Down = err.Error()
+	}
+	if a.Notices != nil {
+		s.Notices = a.Notices()
 	}
 	return s
 }
