@@ -23,6 +23,7 @@ var SearchedProblems = []message.Code{ProblemDeletion, ProblemMissingWrites}
 type Searched struct {
 	Problems   []message.Finding
 	Missed     []history.MissedWrites // that the cluster lacks
+	Deletion   *decide.Deletion       // the open mass deletion, or nil
 	IsComplete bool                   // no further problem can exist
 }
 
@@ -53,6 +54,6 @@ func (t Target) Search(ctx context.Context, repo *repository.Repository, compare
 	_, hasBackup := finder.Latest()
 	isCompared := !hasBackup || v.searchesUnsettled && missed.IsOwnHistory(f.running.history, finder.Lines)
 	isOther := func(p message.Finding) bool { return !slices.Contains(SearchedProblems, p.Name) }
-	return Searched{Problems: slices.DeleteFunc(c.Problems, isOther), Missed: c.Facts.Missed,
+	return Searched{Problems: slices.DeleteFunc(c.Problems, isOther), Missed: c.Facts.Missed, Deletion: c.Facts.Deletion,
 		IsComplete: isCompared && !c.isSearchCut && finder.Unlisted() == nil && ctx.Err() == nil}
 }
