@@ -7,8 +7,10 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -16,6 +18,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/requorum/requorum/backup/capture"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
@@ -264,7 +267,8 @@ func (c *chaos) killRestore(newest []etcdtest.Row, lost bool) string {
 	return "rolled back"
 }
 
-// killCapture kills serve while it captures, expire while it joins the objects, and a restore that needs them.
+// killCapture kills serve while it captures and while it joins the objects, expire while it joins them, and a restore
+// that needs them.
 func (c *chaos) killCapture() string {
 	const settings = propCapture + "    retention: {last: 1000}\n"
 	c.replace("    schedules: {}\n", settings)
@@ -277,6 +281,8 @@ func (c *chaos) killCapture() string {
 		c.write()
 		serve = c.propServe()
 	}
+	served := c.killYoungJoin(serve)
+	serve = c.propServe()
 	newest := c.propAwaitCaptured(c.write)
 	serve.Kill(c.t)
 	want := c.rows()
@@ -295,16 +301,70 @@ func (c *chaos) killCapture() string {
 		c.t.Errorf("the repeated restore ended with %s", r)
 	}
 	c.expect(want)
-	return "serve, expire " + join + ", and restore with captured changes"
+	return "serve " + served + ", expire " + join + ", and restore with captured changes"
+}
+
+// changeObjects returns the paths of the objects with captured changes, without marks and search results.
+func (c *chaos) changeObjects() []string {
+	found, _ := filepath.Glob(c.storeDir() + "/dcs/changes/*/0*") // the pattern is valid
+	return slices.DeleteFunc(found, func(path string) bool { return filepath.Ext(path) != "" })
+}
+
+// spanOf returns the revisions of an object with captured changes.
+func spanOf(path string) (first, last int64) {
+	_, _ = fmt.Sscanf(strings.TrimLeft(filepath.Base(path), "0"), "%d-%d", &last, &first) // serve has named it
+	return first, last
+}
+
+// killYoungJoin kills serve as soon as it has stored a joined object, and returns what the kill has hit.
+func (c *chaos) killYoungJoin(serve *command.Command) string {
+	const enough = 10 // more than a join leaves alone
+	begin := len(c.changeObjects())
+	until(c.t, "objects to join", func() bool {
+		c.write()
+		objects := len(c.changeObjects())
+		begin = min(begin, objects)
+		return objects >= begin+enough
+	})
+	serve.Kill(c.t)
+
+	// The next round is made due at once, because waiting for it would take half a minute.
+	note := filepath.Join(c.spool, "capture-dcs.json")
+	count := fmt.Append(nil, `"Unjoined":`, capture.JoinAfter)
+	due := regexp.MustCompile(`"Unjoined":\d+`).ReplaceAll(read(c.t, note), count)
+	if err := os.WriteFile(note, due, 0o600); err != nil {
+		c.t.Fatal(err)
+	}
+
+	before := c.changeObjects()
+	_, stored := spanOf(before[len(before)-1])
+	isJoined := func(path string) bool {
+		first, _ := spanOf(path)
+		return first <= stored && !slices.Contains(before, path)
+	}
+	serve = c.propServe()
+	until(c.t, "a joined object", func() bool {
+		c.write()
+		for end := time.Now().Add(2 * time.Second); time.Now().Before(end); {
+			if slices.ContainsFunc(c.changeObjects(), isJoined) {
+				serve.Kill(c.t)
+				return true
+			}
+		}
+		return false
+	})
+
+	c.propExport(stored) // what the kill has left is a whole history
+	if len(c.changeObjects()) > len(before) {
+		return "during a join"
+	}
+	return "after a join"
 }
 
 // killJoin kills expire as soon as it has stored a joined object, and returns what the kill has hit. A random moment
 // would nearly always miss the join.
 func (c *chaos) killJoin() string {
-	objects := func() []string {
-		found, _ := filepath.Glob(c.storeDir() + "/dcs/changes/*/0*") // the pattern is valid
-		return found
-	}
+	objects := c.changeObjects
 	before := objects()
 	expire := c.start("expire", "dcs")
 	for slices.Equal(before, objects()) {

@@ -27,7 +27,7 @@ func (cw clusterWork) capture(ctx context.Context, service captureHooks) {
 	log := cw.program.Log.With("cluster", name)
 	alert := captureAlert{cluster: name, began: time.Now(), grace: max(3*interval, time.Minute)}
 	capture.Run(ctx, capture.Options{
-		Interval: interval, Repository: cw.Repository, Machine: cw.program.Host, Log: log,
+		Interval: interval, Repository: cw.Repository, Machine: cw.program.Host, Log: log, Create: cw.Spool.Create,
 		Backup: service.Backup, Tried: service.Tried, StoreIsBack: service.StoreIsBack,
 		Queue: archive.QueueIn(cw.Spool.Dir, cw.Config.QueueName()), Listed: cw.listed,
 		Connect:  func() (*etcd.Client, error) { return cw.Check.Connect(nil) },

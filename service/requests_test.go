@@ -21,6 +21,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/backup/capture"
 	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/drills"
@@ -174,7 +175,11 @@ func (l load) count(t *testing.T, counted time.Duration) (perHour float64) {
 		defer s.serve()()
 		time.Sleep(time.Hour)
 		mock.Counts()
-		time.Sleep(counted)
+		for range counted / time.Minute {
+			if time.Sleep(time.Minute); l.isBusy && !l.isLocked {
+				s.expectFewYoungObjects()
+			}
+		}
 		requests, _ := mock.Counts()
 		var kinds []string
 		for _, kind := range slices.Sorted(maps.Keys(requests)) {
@@ -188,6 +193,19 @@ func (l load) count(t *testing.T, counted time.Duration) (perHour float64) {
 		}
 	})
 	return perHour
+}
+
+// expectFewYoungObjects fails the test unless the changes of the last hour are in few objects, and nearly all of them
+// are searched.
+func (s *simulation) expectFewYoungObjects() {
+	changes := archive.Archive{Stores: []archive.Store{{Name: "main", Store: storage.WithPrefix(s.mock, "dcs")}}}
+	revision := s.member.revision()
+	listed := changes.List(s.t.Context(), nil, max(0, revision-int64(time.Hour/interval)))
+	stream := listed.Streams[len(listed.Streams)-1]
+	results := stream.SearchResults()
+	if len(stream.Objects) > capture.JoinAfter+12 || len(results) == 0 || results[0].Last < revision-capture.JoinAfter-2 {
+		s.t.Fatalf("at revision %d, the last hour has %d objects and the results %v", revision, len(stream.Objects), results)
+	}
 }
 
 type simulation struct {

@@ -1,8 +1,9 @@
 // Package capture watches all keys of a cluster, and stores what changes. The rules are in
 // internal/archive/DESIGN.md.
 //
-// Three kinds of goroutines share the work, so that none slows another: a session reads the watch and fills the queue,
-// an uploader for each store sends the queue, and the guard completes each store, by copies or with a backup.
+// Four kinds of goroutines share the work, so that none slows another: a session reads the watch and fills the queue,
+// an uploader for each store sends the queue, the guard completes each store, by copies or with a backup, and a
+// [Joiner] keeps the stored changes cheap to read.
 //
 // Its names can change. Programs use package requorum.
 package capture
@@ -12,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,13 +38,15 @@ const (
 	listTime       = 20 * time.Second
 )
 
-// Options configure [Run]. All but Listed, Tried and StoreIsBack are needed.
+// Options configure [Run]. All but Create, Listed, Tried and StoreIsBack are needed.
 type Options struct {
 	Interval   time.Duration
 	Connect    func() (*etcd.Client, error)
 	Repository *repository.Repository
 	Queue      archive.Queue
 	Machine    string // its name is stored with the changes
+	// Create is [Joiner.Create].
+	Create func(size int64) (*os.File, error)
 	// Listed delivers each history that the service has loaded, so that the guard need not list the stores again.
 	Listed <-chan *history.History
 	// Backup takes a backup, and returns when that has ended in any way. It returns false if another one is under way.
@@ -65,6 +69,7 @@ type capture struct {
 	checkpoint   checkpoint
 	destinations []*destination
 	review       chan struct{} // wakes the guard
+	uploaded     chan struct{} // wakes the joiner
 
 	restart context.CancelFunc
 	decided encryptionCheck // only the guard uses this
@@ -110,7 +115,9 @@ func run(ctx context.Context, o Options, q *queue) {
 		o.StoreIsBack = func() {}
 	}
 	c := &capture{Options: o, archive: o.Repository.Changes(), queue: q, review: make(chan struct{}, 1),
-		watchErr: errNotBegun}
+		uploaded: make(chan struct{}, 1), watchErr: errNotBegun}
+	c.archive.Uploads = new(archive.Uploads)
+	q.uploads = c.archive.Uploads
 	ctx, c.restart = context.WithCancel(ctx)
 	defer c.restart()
 	c.archive.Recipients = c.chooseRecipients(ctx)
@@ -131,6 +138,7 @@ func run(ctx context.Context, o Options, q *queue) {
 		all.Go(func() { c.extendLocks(ctx, d) })
 	}
 	all.Go(func() { c.guard(ctx) })
+	all.Go(func() { c.joinRegularly(ctx) })
 	all.Go(func() {
 		for timeout.Sleep(ctx, c.Interval) == nil {
 			c.Report(c.currentStatus())

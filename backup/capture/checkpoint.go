@@ -26,6 +26,7 @@ type checkpoint struct {
 	Start      int64  // the revision before the first one
 	StartTag   string
 	Recipients string
+	Unjoined   int // the segments since the last round of the joiner, so that restarts do not put it off
 
 	mu   sync.Mutex // for changes
 	file *os.File   // nil if it cannot be claimed
@@ -57,9 +58,23 @@ func (c *checkpoint) advance(seg *segment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if seg.stream.Name == c.Stream && seg.Last > c.Last {
-		c.Last, c.LastTag = seg.Last, seg.Tag
+		c.Last, c.LastTag, c.Unjoined = seg.Last, seg.Tag, c.Unjoined+1
 		c.save()
 	}
+}
+
+func (c *checkpoint) unjoined() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.Unjoined
+}
+
+// noteJoined records that a round of the joiner has dealt with so many segments.
+func (c *checkpoint) noteJoined(segments int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.Unjoined -= segments
+	c.write()
 }
 
 // see records until when the cluster had no revision after a stored one. That need not outlast a power failure.

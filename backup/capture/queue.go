@@ -36,6 +36,8 @@ type queue struct {
 	free   func(dir string) (int64, error)
 	log    *slog.Logger
 
+	uploads *archive.Uploads // gets what is sent; can be nil
+
 	mu       sync.Mutex
 	segments []*segment // the oldest first
 	diskErr  error      // why some are in memory

@@ -52,10 +52,12 @@ func (q *queue) send(ctx context.Context, store archive.Store, b batch) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, uploadTime(int64(object.Len())))
 	defer cancel()
-	_, err := store.Put(ctx, b[0].stream.Key(b.label()), &object)
+	key := b[0].stream.Key(b.label())
+	_, err := store.Put(ctx, key, bytes.NewReader(object.Bytes()))
 	if err != nil && !errors.Is(err, storage.ErrExists) { // it exists if the response to an earlier attempt was lost
 		return err
 	}
+	q.uploads.Add(key, object.Bytes())
 	q.noteTaken(ctx, store.Name, b)
 	return nil
 }
@@ -86,6 +88,7 @@ func (c *capture) upload(ctx context.Context, to *destination, isEnding func() b
 			c.noteUpload(to, b, err)
 			if err == nil {
 				c.checkpoint.advance(b[len(b)-1])
+				signal(c.uploaded)
 			} else if timeout.Sleep(ctx, retryTime) != nil {
 				return
 			}

@@ -37,6 +37,8 @@ type Archive struct {
 	Queue Queue
 	// Outlines can be nil.
 	Outlines *Outlines
+	// Uploads can be nil. Chains read its objects without asking a store.
+	Uploads *Uploads
 	// Buckets are the names of the stores that are known to be no directories.
 	Buckets []string
 
@@ -103,7 +105,7 @@ func (a *Archive) list(ctx context.Context, after int64, known *Outlines) Listin
 	byName := map[string]*Stream{}
 	for _, s := range slices.Concat(found...) {
 		if earlier := byName[s.Name]; earlier != nil {
-			s.Objects = append(earlier.Objects, s.Objects...)
+			s.Objects, s.searches = append(earlier.Objects, s.Objects...), append(earlier.searches, s.searches...)
 		}
 		byName[s.Name] = s
 	}

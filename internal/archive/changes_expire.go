@@ -141,7 +141,7 @@ type ExpiredChanges struct {
 	Note    string `json:"note,omitempty"`
 }
 
-// Apply deletes old objects, and joins small ones. Locks and missing rights are no error.
+// Apply deletes old objects and search results, and joins small ones. Locks and missing rights are no error.
 func (r Retention) Apply(ctx context.Context, dryRun bool) (e ExpiredChanges, err error) {
 	e.Store = r.Archive.Stores[0].Name
 	succeeded := func(what string, failure error) bool {
@@ -167,9 +167,10 @@ func (r Retention) Apply(ctx context.Context, dryRun bool) (e ExpiredChanges, er
 			}
 			e.Deleted += len(part)
 		}
+		succeeded("deleted", r.Archive.remove(ctx, s, s.outdatedSearches(kept)))
 		for _, group := range groups(kept, s.End().Last) {
 			failure := r.Archive.joinListed(ctx, s, group)
-			if errors.Is(failure, errUnsigned) || errors.Is(failure, errClash) || errors.Is(failure, storage.ErrArchived) {
+			if isUnjoinable(failure) {
 				continue
 			}
 			if succeeded("joined", failure) {

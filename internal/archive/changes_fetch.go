@@ -18,7 +18,7 @@ import (
 // The numbers of simultaneous requests to a store. Most objects are small, so the round trips count.
 const (
 	atOnce          = 16
-	downloadsAtOnce = 32 // each has only a small buffer
+	downloadsAtOnce = 96 // each has only a small buffer
 )
 
 // A Chain is a local copy of consecutive revisions of a stream, with checked bytes. It is still encrypted.
@@ -100,12 +100,19 @@ func (a *Archive) Fetch(ctx context.Context, s *Stream, want Span, file ChainFil
 	return branches[max(0, slices.IndexFunc(branches, (*Chain).IsOwn))]
 }
 
+// maxRelistings limits how often a chain lists its stream again, because objects were joined while it read them.
+const maxRelistings = 4
+
 // fetchByRevisions returns a chain of segments whose revisions fit. Only [Chain.Rows] compares their contents.
 func (a *Archive) fetchByRevisions(ctx context.Context, s *Stream, want Span, file ChainFile) *Chain {
 	c := &Chain{Span: Span{want.First, want.First - 1}, Stream: s, archive: a, file: file, read: map[Object]*download{}}
 	want.Last = min(want.Last, s.End().Last)
-	if c.follow(ctx, s.Objects, want.Last); errors.Is(c.Broken, fs.ErrNotExist) { // it may have been joined
-		c.follow(ctx, a.List(ctx, nil, c.Last).Named(s.Name).Objects, want.Last)
+	c.follow(ctx, s.Objects, want.Last)
+	for i := 0; i < maxRelistings && errors.Is(c.Broken, fs.ErrNotExist); i++ {
+		tried := len(c.read)
+		if c.follow(ctx, a.List(ctx, nil, c.Last).Named(s.Name).Objects, want.Last); len(c.read) == tried {
+			break // no other object has the revision
+		}
 	}
 	if c.Last >= want.Last {
 		c.Broken = nil
@@ -185,12 +192,20 @@ func (c *Chain) download(ctx context.Context, objects []Object) {
 	}
 }
 
-// get copies an object to an offset, and returns its intact segments, also with an error.
-func (a *Archive) get(ctx context.Context, s *Stream, o Object, to io.Writer, at int64) (intact []segment, err error) {
-	body, err := OpenVerified(ctx, a.store(o.Store).Store, s.Key(o.Label), func(version io.Reader) bool {
+// open returns the bytes of a listed object.
+func (a *Archive) open(ctx context.Context, s *Stream, o Object) (io.ReadCloser, error) {
+	if data, ok := a.Uploads.find(s, o); ok {
+		return io.NopCloser(bytes.NewReader(data)), nil
+	}
+	return OpenVerified(ctx, a.store(o.Store).Store, s.Key(o.Label), func(version io.Reader) bool {
 		found, err := a.Signed().scan(s, io.LimitReader(version, o.Size), 0)
 		return err == nil && len(found) > 0
 	})
+}
+
+// get copies an object to an offset, and returns its intact segments, also with an error.
+func (a *Archive) get(ctx context.Context, s *Stream, o Object, to io.Writer, at int64) (intact []segment, err error) {
+	body, err := a.open(ctx, s, o)
 	if err == nil {
 		defer body.Close()
 		intact, err = a.scan(s, io.TeeReader(io.LimitReader(body, o.Size), to), at)
@@ -227,9 +242,12 @@ func isUnsigned(g segment) bool { return g.unsigned }
 // HasUnsigned reports whether a segment lacks the signature that the cluster requires. c can be nil.
 func (c *Chain) HasUnsigned() bool { return c != nil && slices.ContainsFunc(c.segments, isUnsigned) }
 
-// Check reads an object, and returns [ErrDamaged] unless it has all that its name states. It needs no identity.
+// Check reads an object from its store, and returns [ErrDamaged] unless it has all that its name states. It needs no
+// identity.
 func (a *Archive) Check(ctx context.Context, s *Stream, o Object) error {
-	_, err := a.get(ctx, s, o, io.Discard, 0)
+	stored := *a
+	stored.Uploads = nil
+	_, err := stored.get(ctx, s, o, io.Discard, 0)
 	return err
 }
 

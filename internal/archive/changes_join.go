@@ -40,6 +40,14 @@ func groups(objects []Object, end int64) (all [][]Object) {
 	return slices.DeleteFunc(all, func(group []Object) bool { return len(group) == 1 && group[0].outlines < 2 })
 }
 
+// CountJoinable returns the number of objects that joins would replace. The stream must be that of one store.
+func (s *Stream) CountJoinable() (n int) {
+	for _, group := range groups(s.Objects, s.End().Last) {
+		n += len(group)
+	}
+	return n
+}
+
 // joinListed joins a group of a listing, which can have entries of an outline.
 func (a *Archive) joinListed(ctx context.Context, s *Stream, listed []Object) error {
 	objects, err := a.resolve(ctx, s, listed)
@@ -83,14 +91,11 @@ func (a *Archive) removeOneLeftover(ctx context.Context, s *Stream, group []Obje
 func (a *Archive) join(ctx context.Context, s *Stream, group []Object) error {
 	part, store := *s, a.store(group[0].Store)
 	part.Objects = group
-	if storage.IsLocked(ctx, store.Store, s.Key(group[len(group)-1].Label)) {
-		return storage.ErrLocked
-	}
-	if err := a.refuseClash(ctx, s, part.contested()...); err != nil {
+	// Without the right to delete, each run would add a copy.
+	if err := a.ProbeReplace(ctx, store.Name, s.Key(group[len(group)-1].Label)); err != nil {
 		return err
 	}
-	// Without the right to delete, each run would add a copy. This mark does not exist.
-	if err := store.Delete(ctx, s.Key(group[len(group)-1].Label)+failedSuffix); err != nil {
+	if err := a.refuseClash(ctx, s, part.contested()...); err != nil {
 		return err
 	}
 	joined, err := a.Signed().transfer(ctx, &part, Span{group[0].First, part.End().Last}, store.withoutLock())
@@ -221,8 +226,9 @@ func (r Retention) Copy(ctx context.Context, store string, dryRun bool) (copied 
 		if copied, err = copied+n, errors.Join(err, damage, failure); failure != nil {
 			return copied, err
 		}
-		if !dryRun {
+		if !dryRun && len(kept) > 0 {
 			err = errors.Join(err, r.Archive.copyClashing(ctx, s, kept, store))
+			r.Archive.copySearchResult(ctx, s, store)
 		}
 		if marked > 0 { // anyone can write a mark
 			err = errors.Join(err, fmt.Errorf("%w (objects: %d); verify --all removes wrong marks", ErrMarked, marked))

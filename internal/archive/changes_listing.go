@@ -46,11 +46,9 @@ func (l Listing) Part(a *Archive, after int64) (part Listing, ok bool) {
 
 	part = Listing{Archive: a, Lines: l.Lines, after: after}
 	for _, s := range l.Streams {
-		own := *s
-		own.Objects = slices.DeleteFunc(slices.Clone(s.Objects), func(o Object) bool { return !isIn(a, o.Store) })
+		own := s.without(func(o Object) bool { return !isIn(a, o.Store) })
 		if !isSubset || len(own.Objects) > 0 {
-			own.Objects = slices.DeleteFunc(own.Objects, func(o Object) bool { return o.Last <= after })
-			part.Streams = append(part.Streams, &own)
+			part.Streams = append(part.Streams, own.without(func(o Object) bool { return o.Last <= after }))
 		}
 	}
 	return part, true

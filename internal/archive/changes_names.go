@@ -19,6 +19,7 @@ const (
 	sealedSuffix = ".age"    // of a stream
 	lateSuffix   = "-late"   // of a label
 	failedSuffix = ".failed" // of the mark beside an object that has failed a verification
+	searchSuffix = ".search" // of the result of a search for mass deletions
 )
 
 // A Span has the revisions from First to Last. It is empty if Last is less than First.
@@ -45,6 +46,8 @@ type Label struct {
 	Time time.Time // when the last revision was received, rounded down to a second
 	Late bool      // it was written earlier, at an unknown time
 	Tag  string    // lets the machine that captured the last revision recognize it; 16 hexadecimal digits
+
+	isSearch bool // it describes a search result, with the time of the search and a random tag
 }
 
 // name begins with the last revision, so that a listing can skip what a backup has.
@@ -52,6 +55,9 @@ func (l Label) name() string {
 	name := fmt.Sprintf("%019d-%d-%s-%s", l.Last, l.First, l.Time.UTC().Format(catalog.TimeLayout), l.Tag)
 	if l.Late {
 		name += lateSuffix
+	}
+	if l.isSearch {
+		name += searchSuffix
 	}
 	return name
 }
@@ -88,6 +94,8 @@ type Stream struct {
 	ClusterID string
 	Encrypted bool
 	Objects   []Object // by their first revisions, the longest first
+
+	searches []Object // see [Stream.SearchResults]
 }
 
 var streamName = regexp.MustCompile(`^(\d{8}T\d{6}Z)-([0-9a-f]{16})-[0-9a-z]{8}(\.age)?$`)
@@ -121,7 +129,13 @@ func (s *Stream) folder() string { return ChangesPrefix + s.Name + "/" }
 
 // In returns the stream with only the objects of one store.
 func (s *Stream) In(store string) *Stream {
+	return s.without(func(o Object) bool { return o.Store != store })
+}
+
+// without returns the stream without some objects and search results.
+func (s *Stream) without(isLeftOut func(Object) bool) *Stream {
 	part := *s
-	part.Objects = slices.DeleteFunc(slices.Clone(s.Objects), func(o Object) bool { return o.Store != store })
+	part.Objects = slices.DeleteFunc(slices.Clone(s.Objects), isLeftOut)
+	part.searches = slices.DeleteFunc(slices.Clone(s.searches), isLeftOut)
 	return &part
 }

@@ -23,11 +23,12 @@ type walk struct {
 	needless int
 }
 
-// add adds an object or its mark. Objects of other kinds are ignored.
+// add adds an object, its mark or a search result. Objects of other kinds are ignored.
 func (w *walk) add(o storage.Object) {
 	name, isMark := strings.CutSuffix(strings.TrimPrefix(o.Key, w.folder()), failedSuffix)
+	name, isSearch := strings.CutSuffix(name, searchSuffix)
 	label, ok := parseLabel(name)
-	if !ok {
+	if label.isSearch = isSearch; !ok || isSearch && isMark {
 		return
 	}
 	if w.last = label.Last; label.Last <= max(w.after, w.known.until) {
@@ -35,6 +36,8 @@ func (w *walk) add(o storage.Object) {
 	}
 	switch n := len(w.Objects); {
 	case label.Last <= w.after:
+	case isSearch:
+		w.searches = append(w.searches, Object{Label: label, Store: w.store.Name, Size: o.Size})
 	case !isMark:
 		w.Objects = append(w.Objects, Object{Label: label, Store: w.store.Name, Size: o.Size, Failed: o.Size == 0})
 	case n > 0 && w.Objects[n-1].Label == label:

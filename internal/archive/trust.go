@@ -84,6 +84,7 @@ type SignedKind string
 const (
 	manifest      SignedKind = "manifest"
 	deletion      SignedKind = "deletion"
+	signedSearch  SignedKind = "search"
 	SignedSegment SignedKind = "segment"
 	SignedVerdict SignedKind = "verdict"
 	SignedWrites  SignedKind = "writes"

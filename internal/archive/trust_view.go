@@ -46,7 +46,7 @@ func isLasting(key string) bool {
 	case catalog.LinesPrefix, catalog.SnapshotsPrefix:
 		return strings.HasSuffix(key, ".json") || strings.Contains(key, ".zst")
 	case changesPrefix:
-		return !strings.HasSuffix(key, ".failed")
+		return !strings.HasSuffix(key, failedSuffix) && !strings.HasSuffix(key, searchSuffix)
 	}
 	return false
 }

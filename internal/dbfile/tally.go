@@ -1,6 +1,10 @@
 package dbfile
 
-import "bytes"
+import (
+	"bytes"
+	"iter"
+	"maps"
+)
 
 // A Count is the number of keys without a lease at a revision.
 type Count struct {
@@ -69,6 +73,9 @@ func (t *Tally) add(r rowKey, kv keyValue, existed bool) {
 		t.prefix = t.prefix[:len(t.prefix)-1]
 	}
 }
+
+// Leased returns the keys whose last row has a lease.
+func (t *Tally) Leased() iter.Seq[string] { return maps.Keys(t.leased) }
 
 // Flush reports the revision of the last row.
 func (t *Tally) Flush() {

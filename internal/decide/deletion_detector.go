@@ -14,7 +14,8 @@ import (
 //
 // One detector follows the number of keys from revision to revision. A backup runs it on its database, and stores the
 // result ([DescribeDeletions]). [FindDeletions] runs it on these results and on captured changes, and so needs no
-// database. [Deletions.Continue] runs it on the later revisions of a disk or of the running cluster.
+// database. [Deletions.Continue] runs it on the later revisions of a disk or of the running cluster. serve
+// stores how far it has searched ([Deletions.StoreResult]), and later searches continue there.
 
 const (
 	window = 10 * time.Minute

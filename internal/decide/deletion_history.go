@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -14,12 +16,13 @@ import (
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
 const (
 	maxManifests    = 300 // a day of backups every five minutes; of more, an even selection is read
-	manifestsAtOnce = 16
+	manifestsAtOnce = 32
 )
 
 // Repository has what [FindDeletions] reads besides manifests and captured changes.
@@ -35,30 +38,66 @@ type Deletions struct {
 	backups  []*history.Source // the oldest first
 	detector detector
 	stored   catalog.Moment // the end of what the stores have
+
+	// These are for [Deletions.StoreResult].
+	first     int64          // the first revision that was searched
+	chain     *archive.Chain // the last one that was read; or nil
+	leased    leasedKeys     // at the end of chain
+	isPartial bool           // a manifest or listed changes could not be read
 }
 
-// FindDeletions reads the last day of a line from the stores, without any database. fetched, if not nil, is a source
-// whose captured changes need not be fetched again. The history is valid also with an error, which is why it can lack a
-// deletion.
+// FindDeletions reads the last day of a line from the stores, without any database. It continues the newest stored
+// result, if one fits. fetched, if not nil, is a source whose captured changes need not be fetched again. The history
+// is valid also with an error, which is why it can lack a deletion.
 func FindDeletions(ctx context.Context, f *history.Finder, repo Repository, line string,
 	fetched *history.Source) (*Deletions, error) {
 	h := &Deletions{finder: f, repo: repo}
-	err := h.readManifests(ctx, line)
-	if len(h.backups) == 0 {
+	day := SearchedBackups(f.Snaps, line, f.Now)
+	if len(day) == 0 {
+		return h, nil
+	}
+
+	var listed archive.Listing
+	var reads sync.WaitGroup
+	reads.Go(func() { listed = f.Captured(ctx, ListedAfter(day)) })
+	reads.Go(func() { h.detector.acknowledged = DeletionIntent.Read(ctx, repo, line, day[0].Time) })
+	err := h.readManifests(ctx, day)
+	if reads.Wait(); len(h.backups) == 0 {
 		return h, err
 	}
-	h.detector.acknowledged = DeletionIntent.Read(ctx, repo, line, h.backups[0].Backup.Time)
+	h.first = h.backups[0].Last + 1
 	h.detector.onlyLasting = !slices.ContainsFunc(h.backups, func(b *history.Source) bool {
 		return b.Manifest.TransientKeys == nil
 	})
-	wanted := h.chooseChanges(ctx)
-	for i, b := range h.backups {
-		h.addBackup(ctx, b)
-		if wanted[i] > b.Last {
-			err = errors.Join(err, h.addChanges(ctx, b, wanted[i], fetched))
+
+	if r := h.findResult(ctx, listed, fetched); r != nil {
+		resumed := *h
+		wanted := h.chooseChanges(ctx, r.base, r.Revision)
+		if resumed.resume(ctx, r, wanted[r.base], fetched) == nil {
+			return &resumed, errors.Join(err, resumed.addBackups(ctx, r.base+1, wanted, fetched))
 		}
 	}
-	return h, err
+	return h, errors.Join(err, h.addBackups(ctx, 0, h.chooseChanges(ctx, 0, 0), fetched))
+}
+
+// addBackups continues the history with the backups from an index on, and with the changes that are wanted of each.
+func (h *Deletions) addBackups(ctx context.Context, first int, wanted []int64, fetched *history.Source) (err error) {
+	for i, b := range h.backups[first:] {
+		h.addBackup(ctx, b)
+		if until := wanted[first+i]; until > b.Last {
+			err = errors.Join(err, h.addChanges(ctx, b, until, fetched))
+		}
+	}
+	return err
+}
+
+// ListedAfter returns the revision after which [FindDeletions] first lists the changes, for the [SearchedBackups]. Just
+// after a backup, the newest stored result is older than that backup.
+func ListedAfter(searched catalog.Timeline) int64 {
+	if len(searched) == 0 {
+		return 0
+	}
+	return searched[max(0, len(searched)-2)].Revision
 }
 
 // SearchedBackups returns the backups of a line that [FindDeletions] compares: those of the last day, and one before.
@@ -69,17 +108,20 @@ func SearchedBackups(snaps []catalog.Snapshot, line string, now time.Time) catal
 
 // readManifests reads the manifests of the searched backups. Without one of them, its neighbours are
 // compared, so only the newest makes an error. Unsigned data must not decide which state is offered first.
-func (h *Deletions) readManifests(ctx context.Context, line string) error {
+func (h *Deletions) readManifests(ctx context.Context, day catalog.Timeline) error {
 	f := h.finder
-	day := SearchedBackups(f.Snaps, line, f.Now)
 	backups := make([]*history.Source, min(len(day), maxManifests))
 	needsSignature := f.Backups.Changes().Trust.Requires()
+	var isPartial atomic.Bool
 	var group errgroup.Group
 	group.SetLimit(manifestsAtOnce)
 	for i := range backups {
 		snap := day[i*(len(day)-1)/max(1, len(backups)-1)]
 		group.Go(func() error {
 			m, err := f.Manifest(ctx, snap)
+			if err != nil && !history.IsDamage(err) && !errors.Is(err, storage.ErrArchived) {
+				isPartial.Store(true)
+			}
 			if err == nil && (m.Signed || !needsSignature) {
 				m.Census, m.Inventory, m.Moments = "", nil, nil // they are large
 				backups[i] = history.StoredSource(f.Backups, snap, m)
@@ -90,6 +132,7 @@ func (h *Deletions) readManifests(ctx context.Context, line string) error {
 		})
 	}
 	err := group.Wait()
+	h.isPartial = isPartial.Load()
 	h.backups = slices.DeleteFunc(backups, func(b *history.Source) bool { return b == nil })
 	return err
 }

@@ -143,6 +143,31 @@ func (f *Finder) ChangesAfter(ctx context.Context, backup *Source, until int64) 
 	return p.Chain, err
 }
 
+// ChangesOf returns as much of a span as a listed stream has, under the rule for the changes after a backup.
+func (f *Finder) ChangesOf(ctx context.Context, backup *Source, s *archive.Stream, want archive.Span) (
+	*archive.Chain, error) {
+	return f.fetchChain(ctx, backup.Manifest.Signed, s, want)
+}
+
+// withLastChanges returns a backup with only its captured changes from a revision on, or at least the last one. That
+// is enough to compare it with a later database, but it must not be opened. The result is nil if the names of the
+// objects leave a doubt about these changes, or if they are all of them.
+func (f *Finder) withLastChanges(ctx context.Context, backup *Source, first int64) *Source {
+	listed := f.Captured(ctx, backup.Last)
+	last := listed.Reach(backup.Backup).Revision
+	if first = min(first, last); first <= backup.Last+1 {
+		return nil
+	}
+
+	c, err := f.ChangesOf(ctx, backup, listed.After(backup.Backup)[0], archive.Span{First: first, Last: last})
+	if err != nil || c.Last < last || c.IsBranch {
+		return nil
+	}
+	end := *backup
+	end.Chain, end.Last, end.opened = c, last, nil
+	return &end
+}
+
 // approach is extend for a point whose note describes its distance from the revision.
 func (f *Finder) approach(ctx context.Context, p Point, revision int64) (Point, error) {
 	note := p.Note

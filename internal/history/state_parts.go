@@ -144,12 +144,16 @@ func (f *Finder) liveParts(ctx context.Context, t catalog.Timeline, first, last 
 	if last > 0 && last <= listed.Reach(stored.Backup).Revision {
 		return parts, nil
 	}
-	reached, err := f.extend(ctx, stored.Whole(), archive.NewestRevision)
-	if stored = reached.Source; err != nil {
+	isCurrent := f.isCurrent(f.lastOfHistory(stored.Line))
+	if end := f.withLastChanges(ctx, stored, first); end != nil && !(isCurrent && f.hasLiveCompacted(ctx, end.Last)) {
+		stored = end
+	} else if reached, err := f.extend(ctx, stored.Whole(), archive.NewestRevision); err != nil {
 		return nil, err
+	} else {
+		stored = reached.Source
 	}
 	var live *Source
-	if err = errors.New("it is not of the current history"); f.isCurrent(f.lastOfHistory(stored.Line)) {
+	if err = errors.New("it is not of the current history"); isCurrent {
 		live, err = f.liveAfter(ctx, stored)
 	}
 	if err != nil {
@@ -172,6 +176,13 @@ func (f *Finder) liveParts(ctx context.Context, t catalog.Timeline, first, last 
 		parts = append(parts, gap)
 	}
 	return parts, nil
+}
+
+// hasLiveCompacted reports whether the live source goes beyond a revision, and lacks its rows. Only then can
+// [Finder.liveAfter] need the database of a backup with captured changes up to this revision.
+func (f *Finder) hasLiveCompacted(ctx context.Context, revision int64) bool {
+	live, err := f.liveFrom(ctx, revision+1)
+	return err == nil && live.Last > revision && live.compacted >= revision
 }
 
 // HasEarlier reports whether other backups can have changes from before a result of [Finder.Parts].
