@@ -198,7 +198,7 @@ func (l load) count(t *testing.T, counted time.Duration) (perHour float64) {
 // expectFewYoungObjects fails the test unless the changes of the last hour are in few objects, and nearly all of them
 // are searched.
 func (s *simulation) expectFewYoungObjects() {
-	changes := archive.Archive{Stores: []archive.Store{{Name: "main", Store: storage.WithPrefix(s.mock, "dcs")}}}
+	changes := archive.Archive{Stores: []archive.Store{{Name: "main", Store: storage.Prefix(s.mock, "dcs")}}}
 	revision := s.member.revision()
 	listed := changes.List(s.t.Context(), nil, max(0, revision-int64(time.Hour/interval)))
 	stream := listed.Streams[len(listed.Streams)-1]
