@@ -138,6 +138,10 @@ type Options struct {
 	// Undoes reports, for [Seeder.Seed], that there are signs of later changes than those of Source. Latest reports that
 	// the disks prove that there are none.
 	Undoes, Latest bool
+	// IsFinal reports, for [Seeder.Seed], that Source is the state just before the deletion of the agent's keys.
+	IsFinal bool
+	// Reinstatement is nil unless the edits go into an etcd that serves. Their hold then contains it.
+	Reinstatement *Reinstatement
 	// ReplacedIsOutdated reports that Replaced may lack earlier changes, such as after a start on old or empty disks.
 	ReplacedIsOutdated bool
 	// Seeded are the keys that the kinds have found with [Seeder.Seed]. They are newer than those of the backup.
@@ -236,6 +240,13 @@ type Baseline struct {
 	Outdated bool `json:"outdated,omitempty"`
 }
 
+// A Reinstatement is the part of a restore's plan that ends a hold. It is stored in the hold itself if the keys of one
+// agent were written back into an etcd that serves, because no host and no store has a run then.
+type Reinstatement struct {
+	Revision int64    `json:"revision"` // of etcd, before the keys were written
+	Gate     Baseline `json:"gate"`
+}
+
 // Restored describes the restored cluster to [Agent.Verify].
 type Restored struct {
 	// Revision is the revision at which the cluster opened. All later revisions were written after the restore. 0 means
@@ -250,6 +261,8 @@ type Restored struct {
 	Later *Options
 	// Written contains the keys that agents' edits wrote into the file.
 	Written map[string]bool
+	// IsReinstated reports that the agent's edits were written into an etcd that serves; see [Reinstatement].
+	IsReinstated bool
 	// LeftOut are the names and addresses of the machines whose members the restore has left out.
 	LeftOut []string
 	// Fenced are the names and addresses of machines that stay powered off. Verify does not wait for them.

@@ -25,6 +25,8 @@ type Leaderless struct {
 	FirstKey string
 	// IsHeld reports that a restore keeps them from electing a leader. IsOnlyHeld reports that they lack none now.
 	IsHeld, IsOnlyHeld bool
+	// Reinstatement is nil unless a repair holds the programs. IsHeld and IsOnlyHeld are false then.
+	Reinstatement *Reinstatement
 	// IsRecalled reports that only the newest backup shows the programs in use, so that a new backup ends the finding.
 	IsRecalled bool
 }

@@ -360,21 +360,63 @@ func TestRepairWaitsForAnElection(t *testing.T) {
 	repair.Wait(t).Exits(t, command.ExitOK, "needs no repair")
 }
 
-// patronictl remove has deleted a scope while its node was stopped.
+// patronictl remove has deleted a scope while its node was stopped. The other scope, and all later writes, stay.
 func TestRemovedScope(t *testing.T) {
+	t.Parallel()
+	s, nodes := siteWithScopes(t, 1, 2, 0)
+	client := s.Client(t)
+	s.stopNode(nodes[0], "")
+	etcdtest.Put(t, client, "/later", "stays")
+	readOthers := func() string {
+		found, err := client.Get(t.Context(), "/service/db1/", clientv3.WithPrefix())
+		later, errLater := client.Get(t.Context(), "/later")
+		if err != nil || errLater != nil {
+			t.Fatal(err, errLater)
+		}
+		return fmt.Sprint(found.Header.ClusterId, found.Kvs, later.Kvs)
+	}
+	others := readOthers()
+
+	said := []string{"patroni /service/db0 was removed", ", between 20", "requorum repair"}
+	mustLack(t, s.run("check", "dcs", "--wait", "1s", "-v").Exits(t, 2, said...), "API v2")
+	s.backup()
+	s.run("repair", "--plan").Exits(t, command.ExitOK)
+	if strings.Contains(fmt.Sprint(s.rows()), "/service/db0/") {
+		t.Fatalf("a plan has written keys: %v", s.rows())
+	}
+
+	repair := s.start("repair", "--yes")
+	until(t, "the hold", func() bool { return s.heldScopes() == 1 })
+	repair.Kill(t)
+	mustLack(t, s.run("check", "dcs", "--wait", "1s").Exits(t, 2, "requorum repair"), "requorum restore")
+
+	nodes[0].on.Store(true)
+	s.run("repair", "--yes").Exits(t, command.ExitOK)
+	if all := fmt.Sprint(s.rows()); s.heldScopes() != 0 || strings.Count(all, scopeSystemID) != 2 ||
+		strings.Contains(all, "ignore_slots") {
+		t.Errorf("want both scopes as they were: %s", all)
+	}
+	if now := readOthers(); now != others {
+		t.Errorf("the other keys were %s, and are %s", others, now)
+	}
+}
+
+// A node has started during the question. Its keys must not be overwritten.
+func TestRemovedScopeHasKeysAgain(t *testing.T) {
 	t.Parallel()
 	s, nodes := siteWithScopes(t, 1, 1, 0)
 	s.stopNode(nodes[0], "")
 
-	said := []string{"patroni /service/db0 was removed", ", between 20", "--before /service/db0/initialize"}
-	mustLack(t, s.run("check", "dcs", "--wait", "1s", "-v").Exits(t, 2, said...), "API v2")
-	s.backup()
-	r := s.run("repair", "--yes").Exits(t, command.ExitRefused, said...)
-
-	remedy := command.Offers(r.Stdout)[0].Args
-	s.run(append(remedy, "--yes", "--agent-deadline", "1s")...).Exits(t, command.ExitAgents)
-	if s.heldScopes() != 1 || !strings.Contains(fmt.Sprint(s.rows()), scopeSystemID) {
-		t.Errorf("want the scope back, and held: %v", s.rows())
+	keyboard, terminal := command.OpenTerminal(t)
+	repair := command.Start(t, command.Options{Dir: s.dir}, "sh", "-c", "exec "+s.program+" repair <"+terminal)
+	repair.WaitStderr(t, `"dcs", to continue`)
+	etcdtest.Put(t, s.Client(t), "/service/db0/members/b", `{"state":"running"}`)
+	if _, err := keyboard.WriteString("dcs\n"); err != nil {
+		t.Fatal(err)
+	}
+	repair.Wait(t).Exits(t, command.ExitError)
+	if all := fmt.Sprint(s.rows()); strings.Count(all, "/service/db0/") != 1 {
+		t.Errorf("want only the key of the node: %s", all)
 	}
 }
 
@@ -387,7 +429,7 @@ func TestFoundScopeIsMissed(t *testing.T) {
 		"backup dcs")
 
 	s.stopNode(node, "")
-	said := []string{"patroni /service/db0 was removed", "--before /service/db0/initialize"}
+	said := []string{"patroni /service/db0 was removed", "the removal was a mistake"}
 	s.run("check", "dcs", "--wait", "1s").Exits(t, 2, said[0], "requorum repair")
 	offers := command.Offers(s.run("repair", "--yes").Exits(t, command.ExitRefused, said...).Stdout)
 

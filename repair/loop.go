@@ -127,7 +127,7 @@ func (k Known) note(remedy diagnosis.Remedy, started map[string]string) {
 	maps.Copy(k.Started, started)
 }
 
-func keyOf(c diagnosis.Cause) string { return fmt.Sprint(c.Kind, c.Members, c.Remedy.Action) }
+func keyOf(c diagnosis.Cause) string { return fmt.Sprint(c.Kind, c.Members, c.Agent, c.Remedy.Action) }
 
 // diagnose gathers the facts, and gives members that run a moment to join, or to crash again.
 func (l Loop) diagnose(ctx context.Context, known Known, result *Result) error {

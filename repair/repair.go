@@ -137,6 +137,8 @@ func (r *Run) apply(ctx context.Context, c diagnosis.Cause, known Known) (map[st
 		return r.start(ctx, c, known)
 	case diagnosis.EndAlarm:
 		return nil, r.endAlarm(ctx, c)
+	case diagnosis.ReinstateScope:
+		return nil, r.reinstateScope(ctx, c, known, step.Mode)
 	}
 
 	remedy, err := r.newRemedy(*c.Remedy, step.Mode)

@@ -49,7 +49,8 @@ const (
 func (r Request) chooseStep(remedy diagnosis.Remedy) remedyStep {
 	isHarmless := remedy.Action == diagnosis.Backup // it changes nothing in the cluster
 	endsRun := remedy.Purpose == diagnosis.ToFinishRun || remedy.Action == diagnosis.Rollback
-	showsPlan := remedy.Action.IsCommand() && !endsRun && !isHarmless
+	hasPlan := remedy.Action.IsCommand() || remedy.Action == diagnosis.ReinstateScope
+	showsPlan := hasPlan && !endsRun && !isHarmless
 	alwaysAsks := showsPlan && remedy.Action != diagnosis.Defrag // defrag asks only before a pause
 
 	switch {

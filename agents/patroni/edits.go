@@ -91,7 +91,8 @@ func (t *scopeEdits) decideOthers() {
 
 // holdScope writes config and status so that no node can be promoted. newer are the settings of the nodes, or nil.
 func (t *scopeEdits) holdScope(known baseline, newer []byte) {
-	h := hold{Optime: t.ownOptime(), Unused: known.Unused && !t.opt.OpenPaused, Accepted: t.isAccepted()}
+	h := hold{Optime: t.ownOptime(), Unused: known.Unused && !t.opt.OpenPaused, Accepted: t.isAccepted(),
+		Reinstatement: t.opt.Reinstatement}
 	if earlier, held := holdOf(newer); held && earlier.isOpen() {
 		h.Undecided, h.Primaries, h.Findings = true, earlier.Primaries, earlier.Findings
 	}

@@ -68,6 +68,8 @@ type hold struct {
 	Released string `json:"released,omitempty"`
 	// GivenUp describes the rows that the released node may lack, or is "".
 	GivenUp string `json:"given_up,omitempty"`
+	// Reinstatement is nil in the hold of a restore, whose plan has these facts.
+	Reinstatement *agents.Reinstatement `json:"reinstatement,omitempty"`
 }
 
 // holdOf returns the hold in the value of a config key. held is false if there is none.

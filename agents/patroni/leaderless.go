@@ -64,6 +64,10 @@ func (u *Unconfigured) FindLeaderless(ctx context.Context, live agents.Live) (fo
 // findLeaderless returns why the scope has no leader. It returns nil if it has one or has never had a node,
 // unless it is held.
 func (s *scope) findLeaderless() []agents.Leaderless {
+	if h, _ := holdOf(s.value("config")); h.Reinstatement != nil {
+		return []agents.Leaderless{{Name: agentName(s.dir), Reinstatement: h.Reinstatement}}
+	}
+
 	isReserved := s.isHeld() && s.keys["leader"].GetLease() == 0
 	if s.keys["leader"] != nil && !isReserved || len(s.members) == 0 && s.systemID() == "" {
 		if s.isHeld() {

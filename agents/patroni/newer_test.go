@@ -25,6 +25,7 @@ func TestNewerSettings(t *testing.T) {
 		edited    bool   // the source is later than the disks
 		live      bool   // etcd serves, and has other settings
 		slot      string // the source is older than the disks, and has a slot under this name that they lack
+		onDisk    string // the only slot on the disks; "" if they do not list slots
 		undoes    bool   // the source is not the newest state
 		outdated  bool   // the first node has other settings, from an earlier time
 		demotes   bool   // the primary still stops, so that no node is proven
@@ -48,6 +49,8 @@ func TestNewerSettings(t *testing.T) {
 		{name: "the disks lack a slot", silent: true, disks: 2, slot: "slots", ttl: "32", protected: true},
 		{name: "the nodes lack a slot", remembers: told, slot: "permanent_slots", ttl: "31", protected: true},
 		{name: "a later state may have others", silent: true, disks: 2, undoes: true, ttl: "32", protected: true},
+		{name: "and a slot may need them", silent: true, disks: 2, undoes: true, onDisk: "feed", ttl: "32", protected: true},
+		{name: "but not a member's slot", silent: true, disks: 2, undoes: true, onDisk: "MEMBER", ttl: "32"},
 		{name: "a missing replica may have others", remembers: told, missing: true, ttl: "31", protected: true},
 		{name: "a missing replica has others", remembers: told, missing: true, disks: 2, ttl: "31", protected: true},
 		{name: "a missing replica has the same", remembers: saved, missing: true, disks: 2, ttl: "32"},
@@ -74,6 +77,10 @@ func TestNewerSettings(t *testing.T) {
 					disks = append(disks, agents.PatroniNode{Scope: "main", REST: n.server.Listener.Addr().String(),
 						Saved: time.Unix(1, 0), Config: []byte(saved)})
 				}
+			}
+			if test.onDisk != "" {
+				slots := map[string]time.Time{strings.Replace(test.onDisk, "MEMBER", l.nodes[1].name, 1): {}}
+				disks[0].Slots, disks[1].Slotless = slots, true
 			}
 			if test.demotes {
 				l.nodes[0].role, l.nodes[0].state = "demoted", "stopping"

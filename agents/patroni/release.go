@@ -56,7 +56,7 @@ func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
 	r := &release{base: base, done: done, dir: a.dir, wait: a.registerTime, furthest: base.Furthest,
 		memories: map[string]*memory{}, findings: map[string]finding{}, handedOver: map[string]int64{},
 		isInPods: a.isInPods}
-	if base.Holds && done.Change != nil && done.Written[a.dir+"config"] {
+	if base.Holds && done.Change != nil && (done.Written[a.dir+"config"] || done.IsReinstated) {
 		r.waits = "waits for the first answers of etcd and the nodes" // the run must not end before it has seen the hold
 	}
 	_, hasPrimary := base.primary()

@@ -136,6 +136,9 @@ func (a *Scope) newerSettings(ctx context.Context, opt agents.Options) (seed age
 		return seed, err
 	}
 	own := a.versionInEtcd(ctx, opt)
+	if opt.IsFinal && own.config != nil {
+		return agents.Seed{Keys: map[string][]byte{a.dir + "config": own.config}}, nil
+	}
 	servesLastState := own.node != "" && !opt.ReplacedIsOutdated
 	opt.Latest = opt.Latest || servesLastState
 	versions, unread := a.withAgentsOf(known).readVersions(ctx, known, opt)
@@ -193,7 +196,8 @@ func (a *Scope) readVersions(ctx context.Context, known baseline, opt agents.Opt
 	}
 	missing := a.only(isMissing) // only they may have seen the last edit
 	read := versionsOn(readDisks(missingDiskTime, missing))
-	return append(all, read...), unread || len(read) < len(missing.rest) || !remembered && opt.Undoes
+	mayLackEdit := !remembered && opt.Undoes && slices.ContainsFunc(disks, known.mayHaveUnnamedSlot)
+	return append(all, read...), unread || len(read) < len(missing.rest) || mayLackEdit
 }
 
 // versionInEtcd returns the settings in the cluster that still serves, or else those of the source, which have no node.

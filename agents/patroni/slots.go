@@ -1,6 +1,7 @@
 package patroni
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/requorum/requorum/agents"
@@ -38,6 +39,25 @@ func (b baseline) mayHaveSlots(areMissingGivenUp bool) bool {
 	return slices.ContainsFunc(b.Asked, func(url string) bool {
 		return !slices.Contains(b.Slotless.WithData, url) && !slices.Contains(b.Slotless.Empty, url)
 	})
+}
+
+// mayHaveUnnamedSlot reports whether a node may have a replication slot that belongs to no member, and that the
+// settings on its disk do not name. Only such a slot can depend on an edit that no node has saved.
+func (b baseline) mayHaveUnnamedSlot(d disk) bool {
+	if d.node.Slots == nil {
+		return !d.node.Slotless
+	}
+
+	named := slotsIn(parseConfig(d.node.Config))
+	for _, member := range slices.AppendSeq(slices.Clone(b.Unasked), maps.Values(b.Names)) {
+		named = append(named, slotName(member))
+	}
+	for slot := range d.node.Slots {
+		if !slices.Contains(named, slot) {
+			return true
+		}
+	}
+	return false
 }
 
 // isRestoredOnOneNode reports whether one node has a base backup, and all others are empty.

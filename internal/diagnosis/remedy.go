@@ -25,10 +25,13 @@ const (
 	StartMembers   Action = "start"     // starts etcd on the members of the cause
 	EndAlarm       Action = "end alarm" // ends a CORRUPT alarm, if the members are proven equal
 	GiveUpMachines Action = "give up"   // continues without the members of the cause
+	ReinstateScope Action = "reinstate" // writes the keys of a removed Patroni scope, held, and releases it
 )
 
 // IsCommand reports whether repair runs another command for the action.
-func (a Action) IsCommand() bool { return a != StartMembers && a != EndAlarm && a != GiveUpMachines }
+func (a Action) IsCommand() bool {
+	return a != StartMembers && a != EndAlarm && a != GiveUpMachines && a != ReinstateScope
+}
 
 // A Purpose tells remedies with the same action apart. Most remedies need no purpose.
 type Purpose int

@@ -51,7 +51,7 @@ func (r Remedy) Command() message.Command {
 
 	var flags []message.Flag
 	switch r.Action {
-	case StartMembers, EndAlarm, GiveUpMachines:
+	case StartMembers, EndAlarm, GiveUpMachines, ReinstateScope:
 		command.Verb, flags = "repair", gone
 	case Restore:
 		flags = slices.Concat(r.Source.flags(), r.Flags, fenced, gone)
@@ -89,6 +89,8 @@ func (r Remedy) describe() string {
 		return "starts etcd there"
 	case EndAlarm:
 		return "ends the alarm if all members have the same hash"
+	case ReinstateScope:
+		return "brings the scope back with its last primary, while etcd continues to serve"
 	case Defrag:
 		return "takes a backup, and frees the space of old revisions"
 	case Backup:

@@ -52,6 +52,12 @@ func (c *cluster) findLeaderless() (causes []Cause) {
 
 // DescribeLeaderless returns the cause for a scope that is not known to be removed.
 func (f Facts) DescribeLeaderless(s LeaderlessScope) Cause {
+	if s.Reinstatement != nil {
+		return Cause{Kind: ScopeRemoved, Agent: s.Name,
+			What:   message.SafeLine(s.Name + " was removed, and the repair that holds it has not ended"),
+			Remedy: &Remedy{Action: ReinstateScope, Purpose: ToFinishRun, Cluster: f.Cluster}}
+	}
+
 	found := Cause{Kind: ScopeWithoutLeader, Agent: s.Name, Otherwise: s.Release,
 		What: message.SafeLine(s.Name + " has no leader: " + s.Why)}
 	if s.Release == nil {
@@ -72,16 +78,15 @@ func (f Facts) giveUpScope(s LeaderlessScope) message.Choice {
 	return f.run("check").OnlyIf(condition).After("remove it from agents in the configuration")
 }
 
-// describeRemoval proposes a restore, because only a restore holds the scope. Without its keys, the first node that
-// starts becomes the primary.
+// describeRemoval proposes to write the keys back with a hold. Without its keys, the first node that starts becomes the
+// primary. A scope that no configuration names may have been removed on purpose.
 func (c *cluster) describeRemoval(s LeaderlessScope) Cause {
-	restore := c.run("restore").
-		With(message.Flag{Name: "--before", Value: s.FirstKey}).
-		With(message.Flag{Name: "--replace-healthy", Value: c.Cluster}).
-		Noting("brings the scope back").Keeping(oldDataDirs).Losing(message.WritesAfter(s.Removal.Revision))
+	remedy := Remedy{Action: ReinstateScope, Cluster: c.Cluster}
+	if s.IsRecalled {
+		remedy = remedy.onlyIf("the removal was a mistake")
+	}
 	return Cause{Kind: ScopeRemoved, Agent: s.Name,
 		What: fmt.Sprintf("%s was removed, as `patronictl remove` does: its keys were deleted %s. Start none of "+
-			"its nodes until a restore waits for them", s.Name, s.Removal),
-		Remedy:    new(c.adoptOffer(Restore, restore).onlyIf("the removal was a mistake")),
-		Otherwise: []message.Choice{c.giveUpScope(s)}}
+			"its nodes until a repair waits for them", s.Name, s.Removal),
+		Remedy: &remedy, Otherwise: []message.Choice{c.giveUpScope(s)}}
 }

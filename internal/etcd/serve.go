@@ -135,6 +135,8 @@ type Swap struct {
 	Value       []byte // nil removes the key
 	ModRevision int64  // current revision of the key; 0 means that the key must not exist
 	Lease       int64  // of the new value; 0 means none
+	// EmptyPrefix, if set, extends a ModRevision of 0 to all keys that begin with it.
+	EmptyPrefix string
 }
 
 // Swap applies all swaps in one transaction. If a key has another revision than required, Swap applies none and returns
@@ -144,10 +146,14 @@ func (c *Client) Swap(ctx context.Context, swaps ...Swap) (ok, repeated bool, er
 	attempts := 0
 	request := &pb.TxnRequest{}
 	for _, s := range swaps {
-		request.Compare = append(request.Compare, &pb.Compare{
+		compare := &pb.Compare{
 			Key: []byte(s.Key), Result: pb.Compare_EQUAL, Target: pb.Compare_MOD,
 			TargetUnion: &pb.Compare_ModRevision{ModRevision: s.ModRevision},
-		})
+		}
+		if s.EmptyPrefix != "" {
+			compare.Key, compare.RangeEnd = []byte(s.EmptyPrefix), []byte(clientv3.GetPrefixRangeEnd(s.EmptyPrefix))
+		}
+		request.Compare = append(request.Compare, compare)
 		op := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{
 			RequestPut: &pb.PutRequest{Key: []byte(s.Key), Value: s.Value, Lease: s.Lease},
 		}}

@@ -36,11 +36,11 @@ psql -p 5433 -c 'table rows'
 $as_user pg_ctl stop -D copy
 
 printf 'main\nYes I am aware\n' | patronictl remove main
-enter 'requorum restore --before /service/main/initialize --replace-healthy etcd' etcd &
-restore=$!
+enter 'requorum repair' etcd &
+repair=$!
 await eval 'etcdctl get /service/main/initialize | grep .'
 start_patroni
-wait $restore
+wait $repair
 adds_row
 
 lose etcd1
