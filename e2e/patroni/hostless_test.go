@@ -25,6 +25,7 @@ func TestHostlessAfterASwitchover(t *testing.T) {
 	l.streaming("a")
 
 	a, b := l.node("a"), l.node("b")
+	l.rejecting(a.name, true) // if it followed b for a moment, it would show the handover
 	var switchover sync.WaitGroup
 	switchover.Go(func() { l.askSwitchover(a, b.name) })
 	l.until("b to commit", func() bool {
