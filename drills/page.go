@@ -135,6 +135,14 @@ func (v view) Value(o Objective) string {
 	return seconds(o.Measured)
 }
 
+// WithoutObjective returns why a value has no limit. A drill that has failed does not read the objectives.
+func (v view) WithoutObjective(name string) string {
+	if v.Outcome == Failed {
+		return "not judged, because the drill failed"
+	}
+	return "to judge it, set objectives." + name + " in requorum.yaml"
+}
+
 // tile is a measured value at the top of the page.
 type tile struct {
 	Name, Value, Detail, Class string
@@ -175,7 +183,7 @@ func (v view) Tiles() []tile {
 // objectiveTile compares a measured value, in seconds, with the objective of this name.
 func (v view) objectiveTile(objective, name string, measured float64) tile {
 	t := tile{Name: name, Value: v.Value(Objective{Name: objective, Measured: measured}),
-		Detail: "no objective is configured", Share: -1}
+		Detail: v.WithoutObjective(objective), Share: -1}
 	for _, o := range v.Objectives {
 		if o.Name != objective || o.Asked == 0 {
 			continue
@@ -187,6 +195,49 @@ func (v view) objectiveTile(objective, name string, measured float64) tile {
 		}
 	}
 	return t
+}
+
+// evidence is one thing that the drill has proven, or has failed to prove.
+type evidence struct {
+	OK           bool
+	Name, Detail string
+}
+
+// Evidence returns the results of the comparisons on which the verdict rests. Those that the drill has not reached are
+// left out.
+func (v view) Evidence() (all []evidence) {
+	if check := v.Step("check"); check != nil && check.OK && v.Source.HashKV != "" {
+		all = append(all, evidence{true, "Backup", "the checksum and the contents match its manifest"})
+	}
+	if len(v.Members) > 0 {
+		all = append(all, v.memberEvidence())
+	}
+	if c := v.Content; c != nil {
+		all = append(all, evidence{c.Different == 0, "Keys", fmt.Sprintf("%s compared with the untouched backup, %s "+
+			"different", formatNumber(c.Compared), formatNumber(c.Different))})
+	}
+	for _, a := range v.Agents {
+		all = append(all, evidence{a.OK, a.Name, message.PlainName(a.Verdict)})
+	}
+	if c := v.Compared; c != nil && c.Hash != "not comparable" {
+		all = append(all, evidence{c.Hash == "equal", "Running cluster", "its HashKV is " + c.Hash})
+	}
+	return all
+}
+
+func (v view) memberEvidence() evidence {
+	healthy, hashes := 0, map[string]bool{}
+	for _, m := range v.Members {
+		if m.Healthy {
+			healthy++
+		}
+		hashes[m.Hash] = true
+	}
+	e := evidence{healthy == len(v.Members), "Members", fmt.Sprintf("%d of %d healthy", healthy, len(v.Members))}
+	if hash := v.Members[0].Hash; e.OK && len(hashes) == 1 && hash != "unknown" {
+		e.Detail += ", with HashKV " + hash
+	}
+	return e
 }
 
 // bar is a step in the timeline. X and Width are in thousandths of the timeline's width.
@@ -229,7 +280,8 @@ func (v view) Axis() []string {
 
 // chart shows one value of this drill and the previous ones.
 type chart struct {
-	Name, Top   string
+	Name        string
+	Scale       []string // the labels, from the top
 	Columns     []column
 	Objective   float64 // distance from the top in thousandths of the height; -1 without an objective
 	Asked       string
@@ -277,7 +329,7 @@ func (v view) Charts() []chart {
 		if c.Objective > 0 {
 			c.Objective = 1000 * (1 - c.Objective/top)
 		}
-		c.Top = seconds(top)
+		c.Scale = []string{seconds(top), seconds(top / 2), "0"}
 		slot := 1000 / math.Max(float64(len(all)), 8)
 		for i, p := range all {
 			h := 1000 * value(p) / top

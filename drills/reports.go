@@ -31,13 +31,18 @@ func ParseReport(text []byte) (Report, error) {
 // ReadReport reads a report from any store, and checks that it belongs to its key. Without a fitting
 // identity, the report in an encrypted store is redacted.
 func ReadReport(ctx context.Context, reports Shelf, d catalog.Drill) (Report, error) {
+	r, _, err := readReport(ctx, reports, d)
+	return r, err
+}
+
+func readReport(ctx context.Context, reports Shelf, d catalog.Drill) (_ Report, isDecrypted bool, _ error) {
 	text, err := reports.DrillFile(ctx, d, catalog.DrillJSON, "")
 	if err != nil {
-		return Report{}, err
+		return Report{}, false, err
 	}
 	r, err := ParseReport(text)
 	var whole Report
-	if reports.Fields().Open(r.Sealed, &whole) {
+	if isDecrypted = reports.Fields().Open(r.Sealed, &whole); isDecrypted {
 		whole.HTML = r.HTML
 		r = whole
 	}
@@ -45,9 +50,18 @@ func ReadReport(ctx context.Context, reports Shelf, d catalog.Drill) (Report, er
 		err = fmt.Errorf("it is that of drill %q", r.ID)
 	}
 	if err != nil {
-		return Report{}, fmt.Errorf("report of drill %s: %w", d.ID, err)
+		return Report{}, false, fmt.Errorf("report of drill %s: %w", d.ID, err)
 	}
-	return r, nil
+	return r, isDecrypted, nil
+}
+
+// ReadPage returns the page of a drill. The page in an encrypted store is redacted, so with a fitting identity,
+// ReadPage makes a page from the whole report. Otherwise it returns the stored one.
+func ReadPage(ctx context.Context, reports Shelf, d catalog.Drill) ([]byte, error) {
+	if r, isDecrypted, err := readReport(ctx, reports, d); err == nil && isDecrypted {
+		return r.Page()
+	}
+	return reports.DrillFile(ctx, d, catalog.DrillHTML, "")
 }
 
 // Stored returns the newest reports of a cluster, the oldest first. limit is their maximum number, and 0 means all. If

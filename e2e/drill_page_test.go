@@ -128,6 +128,12 @@ func TestDrillPage(t *testing.T) {
 		if bars := ask[int](b, "document.querySelectorAll('#timeline svg').length"); bars != len(report.Steps) {
 			t.Errorf("%s: the timeline has %d bars for %d steps", name, bars, len(report.Steps))
 		}
+		if words := len(strings.Fields(ask[string](b, "document.body.innerText"))); words > 500 {
+			t.Errorf("%s: %d words are shown before anything is unfolded", name, words)
+		}
+		if scale := ask[int](b, "document.querySelectorAll('#trend .scale').length"); scale == 0 && report.Trend != nil {
+			t.Errorf("%s: the trend has no scale", name)
+		}
 		if report.Failure != nil && !strings.Contains(ask[string](b, "document.querySelector('#failure').innerText"),
 			report.Failure.Found) {
 			t.Errorf("%s: what was found is not shown", name)

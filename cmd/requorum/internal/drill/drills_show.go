@@ -15,7 +15,6 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
 
@@ -88,7 +87,7 @@ func showStoredDrill(ctx context.Context, env *wiring.Env, from *wiring.SourceFl
 		return err
 	}
 	if page != "" {
-		html, err := d.repo.DrillFile(ctx, d.Drill, catalog.DrillHTML, "")
+		html, err := drills.ReadPage(ctx, d.repo, d.Drill)
 		if err != nil {
 			return err
 		}
