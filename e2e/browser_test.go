@@ -86,6 +86,28 @@ func (b *browser) show(path string, width int, dark bool) {
 		}), chromedp.Navigate("file://"+path))
 }
 
+// disableScripts turns JavaScript off for pages. ask still works.
+func (b *browser) disableScripts() {
+	b.t.Helper()
+	b.do(chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
+		_, err := cdp.Call(ctx, t, emulation.SetScriptExecutionDisabled,
+			emulation.SetScriptExecutionDisabledParams{Value: true})
+		return err
+	}))
+}
+
+// follow clicks on a link with the mouse, and waits for the page to which it leads.
+func (b *browser) follow(selector string) {
+	b.t.Helper()
+	link := fmt.Sprintf("document.querySelector(%q)", selector)
+	target := ask[string](b, link+".href")
+	b.do(chromedp.Click(chromedp.CSS(selector)))
+	until(b.t, "the page "+target, func() bool { // a question fails while the page changes
+		at, err := chromedp.Run(b, chromedp.Evaluate[string]("document.readyState + ' ' + location.href"))
+		return err == nil && at == "complete "+target
+	})
+}
+
 // picture writes a screenshot to the directory REQUORUM_PICTURES, if that variable is set.
 func (b *browser) picture(name string) {
 	b.t.Helper()

@@ -37,7 +37,7 @@ const apiTimeout = 2 * time.Minute
 // Handler serves
 //
 //	GET  /                                    the state of all clusters, as a page
-//	GET  /clusters/{cluster}                  the state and the past of a cluster, as a page
+//	GET  /clusters/{cluster}                  the state and the past of a cluster, as a page; ?at= chooses a moment
 //	GET  /clusters/{cluster}/drills/{drill}   the report of a drill, as a page
 //	GET  /healthz                             whether the process works
 //	GET  /readyz                              whether schedules are followed

@@ -25,7 +25,8 @@ var pageText string
 const pageRefresh = 30 * time.Second
 
 // page responds with [Status.Page].
-func (a api) page(w http.ResponseWriter, _ *http.Request) {
+func (a api) page(w http.ResponseWriter, r *http.Request) {
+	a.Service.readManifests(r.Context(), a.Service.sorted()...)
 	page, err := a.status().Page()
 	if err != nil {
 		a.Service.options.Log.Error("cannot create the page", "error", err)
@@ -44,7 +45,7 @@ func writePage(w http.ResponseWriter, page []byte) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Content-Security-Policy",
-		"default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'")
+		"default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'")
 	_, _ = w.Write(page) // fails if the caller has disconnected
 }
 
@@ -59,11 +60,13 @@ var styleText string
 //go:embed parts.html
 var partsText string
 
+//go:embed timeline.html
+var timelineText string
+
 // render executes the template of a page.
 func (s Status) render(text string, data any) ([]byte, error) {
 	t, err := template.New("page").Funcs(template.FuncMap{
 		"ago":   func(t time.Time) string { return since(s.Now.Sub(t)) },
-		"day":   func(t time.Time) string { return t.UTC().Format(time.DateOnly) },
 		"size":  catalog.Size,
 		"when":  when,
 		"count": func(n int, what string) string { return catalog.Count(n, what) },
@@ -71,9 +74,10 @@ func (s Status) render(text string, data any) ([]byte, error) {
 
 		"classOf": classOf,
 		"excerpt": excerpt,
+		"percent": func(x float64) string { return fmt.Sprintf("%.2f%%", x) },
 		"refresh": pageRefresh.Seconds,
 		"runbook": func(a Alert) runbook { return findRunbook(a, s.cluster(a.Cluster).Quorum) },
-	}).Parse(styleText + partsText + runbookText + text)
+	}).Parse(styleText + partsText + timelineText + runbookText + text)
 	if err != nil {
 		return nil, err
 	}
@@ -154,11 +158,12 @@ func (v statusView) state() (text, class string) {
 	cards := v.Cards()
 	lost := slices.DeleteFunc(slices.Clone(cards), func(c card) bool { return c.Quorum != decide.QuorumNo })
 	switch {
-	case len(lost) > 0:
+	case len(lost) == 1:
+		return "No quorum in " + lost[0].Cluster, "bad"
+	case len(lost) > 1:
 		return "No quorum in " + catalog.Count(len(lost), "cluster"), "bad"
 	case len(v.Alerts) > 0:
-		problems := v.Problems()
-		return countBySeverity(problems), classOf(problems)
+		return v.nameProblems(), classOf(v.Problems())
 	case v.Down != "":
 		return "Schedules are not followed", "fair"
 	case slices.ContainsFunc(cards, card.hasAgentProblem):
@@ -176,25 +181,6 @@ func (v statusView) state() (text, class string) {
 		}
 	}
 	return "No problem is known", class
-}
-
-// countBySeverity returns the numbers of problems, such as "1 critical, 2 warnings".
-func countBySeverity(problems []incident) string {
-	counts := map[message.Severity]int{}
-	for _, p := range problems {
-		counts[p.Severity]++
-	}
-	var parts []string
-	for _, s := range []message.Severity{message.Critical, message.Warning, message.UnknownSeverity} {
-		switch n := counts[s]; {
-		case n == 0:
-		case s == message.Warning:
-			parts = append(parts, catalog.Count(n, string(s)))
-		default:
-			parts = append(parts, fmt.Sprintf("%d %s", n, s))
-		}
-	}
-	return strings.Join(parts, ", ")
 }
 
 // classOf returns the colour for open problems.
@@ -217,11 +203,16 @@ func (v statusView) Problems() []incident {
 	return all
 }
 
+// maxFullTimelines is the number of clusters up to which moments can be chosen on the page of all clusters.
+const maxFullTimelines = 12
+
 // Cards returns the clusters, those with the worst problems first.
 func (v statusView) Cards() []card {
 	var cards []card
 	for _, c := range v.Clusters {
-		cards = append(cards, v.detailedCard(c.Cluster))
+		card := v.detailedCard(c.Cluster)
+		card.Timeline.IsPreview = len(v.Clusters) > maxFullTimelines
+		cards = append(cards, card)
 	}
 	rank := func(c card) int {
 		if c.Quorum == decide.QuorumNo {
@@ -240,6 +231,9 @@ func (v statusView) Cards() []card {
 type card struct {
 	ClusterState
 	Problems []incident
+	Timeline timelineView
+
+	now time.Time
 }
 
 // Mine reports whether this replica works for the cluster. Only then it knows the state of the cluster.
@@ -251,7 +245,7 @@ func (c card) hasAgentProblem() bool {
 }
 
 // hasStoreProblem reports whether a store of the cluster did not answer.
-func (c card) hasStoreProblem() bool {
+func (c ClusterState) hasStoreProblem() bool {
 	return slices.ContainsFunc(c.Stores, func(s StoreState) bool { return !s.OK })
 }
 
@@ -272,52 +266,60 @@ func (c card) Versions() string {
 	return cmp.Or(strings.Join(all, ", "), "unknown")
 }
 
-// Database describes the database that is nearest to its quota, or the largest one with an unknown quota.
-func (c card) Database() string {
-	share := func(m MemberState) float64 { return float64(m.Size) / float64(max(m.Quota, 1)) }
-	var m MemberState
+// Healthy counts the healthy members. A member that has not responded is unknown.
+func (c card) Healthy() string {
+	counts := map[string]int{}
+	for _, m := range c.Members {
+		counts[m.Class]++
+	}
+	text := fmt.Sprintf("%d of %d", counts["good"], len(c.Members))
+	switch unknown := counts["fair"]; {
+	case unknown == len(c.Members):
+		return "unknown"
+	case unknown > 0:
+		return fmt.Sprintf("%s, %d unknown", text, unknown)
+	}
+	return text
+}
+
+// share returns the size of the database as a part of its quota. With an unknown quota, it is the size in bytes.
+func (m MemberState) share() float64 { return float64(m.Size) / float64(max(m.Quota, 1)) }
+
+// fullest returns the member whose database is nearest to its quota, or the largest one with an unknown quota.
+func (c card) fullest() (m MemberState) {
 	for _, other := range c.Members {
-		if share(other) > share(m) {
+		if other.share() > m.share() {
 			m = other
 		}
 	}
+	return m
+}
+
+// Database describes the database of the fullest member.
+func (c card) Database() string {
+	m := c.fullest()
 	switch {
 	case m.Size == 0:
 		return "unknown"
 	case m.Quota == 0:
 		return catalog.Size(m.Size) + "; quota unknown: set thresholds.quota"
 	}
-	return fmt.Sprintf("%s, %.0f %% of the quota of %s", catalog.Size(m.Size), 100*share(m), catalog.Size(m.Quota))
+	return fmt.Sprintf("%s, %.0f %% of the quota of %s", catalog.Size(m.Size), 100*m.share(), catalog.Size(m.Quota))
 }
 
-// Periods returns the ranges, the newest first. That one includes what capture has stored since the last listing.
+// Periods returns the ranges, the newest first.
 func (c card) Periods() catalog.Ranges {
-	all := slices.Clone(c.Ranges)
+	all := c.periods()
 	slices.Reverse(all)
-	if len(all) == 0 || c.StoredUntil == nil {
-		return all
-	}
-
-	if newest := &all[0]; newest.State == catalog.RangeExact && c.StoredUntil.After(newest.Until) {
-		newest.Until = *c.StoredUntil
-	}
 	return all
 }
 
-// Restorable describes the newest period of which the backups contain every revision. There must be ranges.
-func (c card) Restorable() string {
-	r := c.Periods()[0]
-	if r.State != catalog.RangeExact {
-		return "unknown"
+// Headline returns the state of the cluster, and names its worst problem.
+func (c card) Headline() string {
+	if len(c.Problems) == 0 || c.Quorum == decide.QuorumNo {
+		return c.Word()
 	}
-	text := when(r.Until)
-	if from := when(r.From); from != text {
-		text = from + " to\n" + text
-	}
-	if len(c.Ranges) > 1 {
-		text += ", and some earlier times"
-	}
-	return text
+	return nameProblems(c.Problems, c.Quorum)
 }
 
 // Word returns the state of the cluster in a few words.
@@ -360,9 +362,6 @@ func (c card) state() (text, class string) {
 	}
 	return "healthy", "good"
 }
-
-// Picture returns what happened in the last days.
-func (c card) Picture(now time.Time) []historyBar { return c.History.picture(c.Outages, c.RPO, now) }
 
 // Due returns the next runs, the first one first.
 func (c card) Due() []dueRun {

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -27,7 +29,8 @@ type clusterView struct {
 	Backups                    []catalog.Snapshot
 	Failures, Restores, Drills []pageEvent
 
-	OlderFailures int // how many are not shown
+	OlderFailures int  // how many are not shown
+	HasAllRecords bool // every store has listed its records of the last week
 	DrillsError   error
 }
 
@@ -40,12 +43,16 @@ func (a api) clusterPage(w http.ResponseWriter, r *http.Request) {
 	}
 	c, _ := cr.configuration()
 	var v clusterView
+	var reading sync.WaitGroup
+	reading.Go(func() { a.Service.readManifests(r.Context(), cr) })
 	v.Drills, v.DrillsError = cr.drillEvents(r.Context(), c.Repository)
+	reading.Wait()
 	s := a.status()
 	v.Now, v.Down = s.Now, s.Down
 	v.Card = s.detailedCard(c.Name)
+	v.Card.Timeline = v.Card.Timeline.choose(r.URL.Query(), a.Service.options.Complete)
 	if stored := cr.current().Stored; stored != nil {
-		v.Stored = *stored
+		v.Stored, v.HasAllRecords = *stored, stored.ListedRecords().Covers(s.Now.Add(-week))
 		if s.Now.Sub(stored.At) > retryInterval { // the next refresh shows what people have done by hand
 			signal(cr.listNow)
 		}
@@ -67,7 +74,8 @@ func (a api) clusterPage(w http.ResponseWriter, r *http.Request) {
 
 // detailedCard returns a cluster for its own page, which also shows the problem of its stores, and every runbook.
 func (s Status) detailedCard(cluster string) card {
-	c := card{ClusterState: s.cluster(cluster)}
+	c := card{ClusterState: s.cluster(cluster), now: s.Now}
+	c.Timeline = newTimeline(c.ClusterState, s.Now)
 	alerts := s.problemsOf(cluster)
 	for _, a := range s.problemsOf("") { // the service reports each store once for all clusters
 		if a.Name == Stores && c.hasStoreProblem() {
@@ -82,7 +90,7 @@ func (s Status) detailedCard(cluster string) card {
 	return c
 }
 
-// drillPage shows the stored report of a drill.
+// drillPage shows the report of a drill.
 func (a api) drillPage(w http.ResponseWriter, r *http.Request) {
 	cr, err := a.Service.unit(r.PathValue("cluster"))
 	if err != nil {
@@ -99,7 +107,7 @@ func (a api) drillPage(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusNotFound, err.Error(), "requorum drills "+c.Name)
 		return
 	}
-	page, err := c.Repository.DrillFile(ctx, all[i].Drill, catalog.DrillHTML, "")
+	page, err := drills.ReadPage(ctx, c.Repository, all[i].Drill)
 	if err != nil {
 		writeError(w, http.StatusBadGateway, err.Error(), "")
 		return

@@ -64,16 +64,16 @@ func TestPagesBeginWithState(t *testing.T) {
 		members := []MemberState{{Name: "<script>", State: "stopped", Class: "bad"},
 			{Version: "3.5.1", Size: 2e9, Quota: 8e9}, {Version: "3.6.1", Size: 1e9, Quota: 2e9}}
 		observe(&Observation{Quorum: decide.QuorumYes, Members: members},
-			`"fair">dcs: a member is unhealthy`, "stopped", "3.5.1, 3.6.1", "50 % of the quota of 2")
+			`"fair">dcs: a member is unhealthy`, "stopped", "50 % of the quota of 2", "3.5.1, 3.6.1")
 		s.Clear("other")
-		observe(nil, `"fair">dcs: quorum unknown`, `"members">unknown`, "Database</dt><dd>unknown")
+		observe(nil, `"fair">dcs: quorum unknown`, `"members"><b>unknown`, `Database</b> <span class="soft">unknown`)
 		pageShows(t, s, "/", `"fair">Not every member`)
 		observe(&Observation{Quorum: decide.QuorumNo, Members: []MemberState{{Size: 1}}},
 			`"bad">dcs: no quorum`, "quota unknown")
-		pageShows(t, s, "/", `"bad">No quorum in 1 cluster`)
+		pageShows(t, s, "/", `"bad">No quorum in dcs`)
 		observe(&Observation{Quorum: decide.QuorumNo,
 			Problems: []message.Finding{{Name: check.ProblemQuorum, What: "2 are down"}}},
-			"no quorum", "2 are down", " open>", "Start no member yet", "Members")
+			"no quorum", "2 are down", " open>", "Start no member yet", "Healthy members")
 	})
 }
 
@@ -133,7 +133,7 @@ func TestPageShowsTimesAndEncryption(t *testing.T) {
 	now := time.Date(2026, 11, 22, 9, 0, 0, 0, time.UTC)
 	for encrypted, word := range map[bool]string{true: ", encrypted", false: ", not encrypted"} {
 		c := ClusterState{Role: Leader}
-		c.stored(Stored{Snaps: []catalog.Snapshot{{Revision: 1000000007, Encrypted: encrypted}},
+		c.stored(Stored{At: now, Snaps: []catalog.Snapshot{{Revision: 1000000007, Encrypted: encrypted}},
 			Changes: check.Changes{Ranges: catalog.Ranges{{State: catalog.RangeExact, Last: 1000000007,
 				From: now.Add(-time.Hour), Until: now}}}})
 		page, err := Status{Now: now, Clusters: []ClusterState{c}}.Page()
@@ -145,16 +145,19 @@ func TestPageShowsTimesAndEncryption(t *testing.T) {
 	}
 }
 
-// Capture stores changes between two listings. The summary and the table must show the same end.
+// Capture stores changes between two listings. The timeline and the table must show the same end.
 func TestRestorableHasOneEnd(t *testing.T) {
 	now := time.Date(2026, 11, 22, 9, 0, 0, 0, time.UTC)
 	listed, captured := now.Add(-time.Minute), now.Add(-time.Second)
-	c := ClusterState{Role: Leader, Backups: new(1), StoredUntil: &captured,
+	c := ClusterState{Role: Leader, Backups: new(1), Listed: &listed, StoredUntil: &captured,
 		Ranges: catalog.Ranges{{State: catalog.RangeExact, From: now.Add(-time.Hour), Until: listed}}}
 
-	page, err := Status{Now: now}.render(clusterText, clusterView{Card: card{ClusterState: c}})
-	if strings.Count(string(page), when(captured)) != 2 || strings.Contains(string(page), when(listed)) {
-		t.Errorf("want the end %s twice: %v\n%s", when(captured), err, page)
+	s := Status{Now: now, Clusters: []ClusterState{c}}
+	page, err := s.render(clusterText, clusterView{Card: s.detailedCard("")})
+	for _, end := range []string{" to ", `"Until">`} {
+		if !strings.Contains(string(page), end+when(captured)) || strings.Contains(string(page), end+when(listed)) {
+			t.Errorf("want the end %s after %q: %v\n%s", when(captured), end, err, page)
+		}
 	}
 	if !c.Ranges[0].Until.Equal(listed) {
 		t.Error("the page has changed the listing")

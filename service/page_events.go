@@ -65,7 +65,7 @@ func (cr *clusterRunner) failureEvents(recorded []catalog.Run, now time.Time) (e
 		if r.Outcome == string(partly) {
 			e.Result = styledText{"failed in some stores", "fair"}
 		}
-		if now.Sub(r.Started) <= historyHours*time.Hour {
+		if now.Sub(r.Started) <= week {
 			events = append(events, e)
 		}
 	}
@@ -81,20 +81,29 @@ var restoreResults = map[string]styledText{
 	"reverted": {"put the old data dirs back", "fair"},
 }
 
+func restoreResult(r catalog.Run) styledText {
+	return cmp.Or(restoreResults[r.Outcome], styledText{r.Outcome, "fair"})
+}
+
+// describeRestore names the command of a record, its backup and its user.
+func describeRestore(r catalog.Run) string {
+	text := r.Kind
+	if r.Kind == catalog.ReplaceRecords {
+		text = "replace-member"
+	}
+	if r.Snapshot != "" {
+		text += " from backup " + r.Snapshot
+	}
+	if by := strings.Trim(r.User+"@"+r.Host, "@"); by != "" {
+		text += " by " + by
+	}
+	return text
+}
+
 // restoreEvents returns restores, rollbacks and replacements of members, the newest first.
 func restoreEvents(c clusterJobs, runs []catalog.Run) (events []pageEvent) {
 	for _, r := range slices.Backward(runs) {
-		e := pageEvent{Time: r.Started, What: r.Kind, ID: r.ID, Detail: r.Error,
-			Result: cmp.Or(restoreResults[r.Outcome], styledText{r.Outcome, "fair"})}
-		if r.Kind == catalog.ReplaceRecords {
-			e.What = "replace-member"
-		}
-		if r.Snapshot != "" {
-			e.What += " from backup " + r.Snapshot
-		}
-		if by := strings.Trim(r.User+"@"+r.Host, "@"); by != "" {
-			e.What += " by " + by
-		}
+		e := pageEvent{Time: r.Started, What: describeRestore(r), ID: r.ID, Detail: r.Error, Result: restoreResult(r)}
 		if r.Outcome == string(ok) && c.Unproven != nil && c.Unproven(r) {
 			e.Result, e.Detail = styledText{"finished with warnings", "fair"}, "see requorum runs "+c.Name
 		}

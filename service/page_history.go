@@ -1,9 +1,6 @@
 package service
 
 import (
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/requorum/requorum/storage/catalog"
@@ -42,88 +39,4 @@ func NewHistory(runs []catalog.Run, now time.Time) *History {
 		}
 	}
 	return h
-}
-
-// Outage is a time in which a cluster did not serve.
-type Outage struct{ From, Until time.Time } // Until is zero while it lasts
-
-// trackOutages adds what an observation shows to the outages of the last days.
-func trackOutages(outages []Outage, down bool, now time.Time) []Outage {
-	outages = slices.DeleteFunc(outages, func(o Outage) bool {
-		return !o.Until.IsZero() && now.Sub(o.Until) > historyHours*time.Hour
-	})
-	open := len(outages) > 0 && outages[len(outages)-1].Until.IsZero()
-	switch {
-	case down && !open:
-		return append(outages, Outage{From: now})
-	case !down && open:
-		outages[len(outages)-1].Until = now
-	}
-	return outages
-}
-
-// historyBar is a bar in the picture. X and Width are in hours.
-type historyBar struct {
-	X, Width float64
-	Class    string
-	Title    string
-}
-
-// picture returns the bars for backups, gaps, drills and outages. rpo is the objective, or 0: then there are no gaps.
-func (h *History) picture(outages []Outage, rpo time.Duration, now time.Time) []historyBar {
-	var marks []historyBar
-	add := func(i int, class, what string) {
-		if last := len(marks) - 1; last >= 0 && marks[last].Class == class && marks[last].X+
-			marks[last].Width == float64(i) {
-			marks[last].Width++
-			return
-		}
-		at := h.From.Add(time.Duration(i) * time.Hour)
-		marks = append(marks, historyBar{float64(i), 1, class, what + ", " + at.Format("2006-01-02 15:04 UTC")})
-	}
-	last := -1 // hour of the last backup
-	for i, hour := range h.hours {
-		if h.From.Add(time.Duration(i) * time.Hour).After(now) {
-			break
-		}
-		switch {
-		case hour.backup:
-			last = i
-			add(i, "backup", "backups from")
-		case last >= 0 && rpo > 0 && time.Duration(i-last)*time.Hour > rpo:
-			add(i, "gap", "no backup within the objective from")
-		case hour.failedBackup:
-			add(i, "failed", "failed backup")
-		}
-	}
-	for i, hour := range h.hours {
-		switch {
-		case hour.failedDrill:
-			add(i, "drill failed", "failed drill")
-		case hour.drill:
-			add(i, "drill", "drill")
-		}
-	}
-	for _, o := range outages {
-		until := o.Until
-		if until.IsZero() {
-			until = now
-		}
-		x := max(0, o.From.Sub(h.From).Hours())
-		marks = append(marks, historyBar{x, max(0.7, until.Sub(h.From).Hours()-x), "outage",
-			fmt.Sprintf("outage from %s to %s",
-				o.From.UTC().Format("2006-01-02 15:04"), until.UTC().Format("2006-01-02 15:04 UTC"))})
-	}
-	return marks
-}
-
-// Lane returns the vertical position of a bar.
-func (m historyBar) Lane() int {
-	switch {
-	case m.Class == "outage":
-		return 24
-	case strings.HasPrefix(m.Class, "drill"):
-		return 12
-	}
-	return 0
 }

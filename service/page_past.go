@@ -47,10 +47,10 @@ type manifestSummary struct {
 	failedAt    time.Time // zero if it was read
 }
 
-// noteDeletion puts a mass deletion that a search has found on the timeline of a cluster. d can be nil.
-func (s *service) noteDeletion(cluster string, d *decide.Deletion) {
-	if cr, err := s.unit(cluster); err == nil && d != nil {
-		cr.past.addDeletion(*d, s.options.Now())
+// noteDeletion puts a mass deletion that a search has found on the timeline of a cluster.
+func (s *service) noteDeletion(cluster string, d decide.Deletion) {
+	if cr, err := s.unit(cluster); err == nil {
+		cr.past.addDeletion(d, s.options.Now())
 	}
 }
 

@@ -26,7 +26,7 @@ func TestOutageIsOneProblem(t *testing.T) {
 	}
 
 	for text, want := range map[string]int{
-		">1 critical, 1 warning<": 1, ">1 problem<": 2, "<li>": 2, " open>": 1,
+		">dcs: quorum unknown, and 1 more problem<": 1, ">1 problem<": 2, "<li>": 2, " open>": 1,
 		"do not start it": 1, "First: stop Patroni": 1, "the backup is old": 1, "repair it": 1, "take a backup": 0,
 	} {
 		if got := strings.Count(string(page), text); got != want {

@@ -2,7 +2,6 @@ package service
 
 import (
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -21,7 +20,7 @@ func TestPageEscapes(t *testing.T) {
 	const evil = `"><script>alert(1)</script><img src=x onerror=alert(1)>`
 	now := time.Date(2026, 11, 22, 9, 0, 0, 0, time.UTC)
 	none := 0
-	page, err := Status{Now: now, Host: evil, Version: evil, Down: evil, Metrics: true,
+	page, err := Status{Now: now, Host: evil, Version: evil, Down: evil, Metrics: true, Notices: []string{evil},
 		Clusters: []ClusterState{{Cluster: evil, Role: Leader, Backups: &none, Listed: &now, Newest: evil, Time: &now,
 			Drilled: &Rehearsed{ID: evil, Time: now}, Stores: []StoreState{{Name: evil}},
 			Next: map[Kind]time.Time{Kind(evil): now}}},
@@ -96,9 +95,9 @@ func TestStates(t *testing.T) {
 		t.Fatal(err)
 	}
 	at := 0
-	for _, word := range []string{"1 critical, 1 warning", "critical", "dcs: no quorum", "1h ago", "warning",
-		"store away is away", `data-cluster="dcs"`, "2 problems", "5h ago", "bgood0000000", "verified 2h ago",
-		"FAILED in drill d0000000000a", "1 with a failed verification", "2d ago: RTO 14 s, RPO 23m",
+	for _, word := range []string{"dcs: no quorum, and 1 more problem</h1>", "critical", "dcs: no quorum", "1h ago",
+		"warning", "store away is away", `data-cluster="dcs"`, "2 problems", "5h ago", "bgood0000000", "verified 2h ago",
+		"FAILED in drill d0000000000a", "2d ago", "RTO 14 s, RPO 23m", "1 with a failed verification",
 		"away <span class=\"bad\">does not answer", "main <span class=\"good\">answers", "snapshot in 1h",
 		"verify in 3h",
 		// in this order: the problems come first, and then the clusters that have them
@@ -118,7 +117,7 @@ func TestStates(t *testing.T) {
 		!strings.Contains(string(text), `"backups":null`) {
 		t.Errorf("backups that nobody could list: %s", text)
 	}
-	for _, word := range []string{"2 warnings", "unknown: not every store", "does not answer"} {
+	for _, word := range []string{"and 1 more problem", "not every store has answered", "does not answer"} {
 		if !strings.Contains(string(page), word) {
 			t.Errorf("%q is not on the page:\n%s", word, page)
 		}
@@ -143,28 +142,6 @@ func TestStates(t *testing.T) {
 	}
 }
 
-// The picture shows each backup, drill and outage of the last days, and the hours without a backup that miss the
-// objective.
-func TestPicture(t *testing.T) {
-	now := time.Date(2026, 11, 22, 9, 30, 0, 0, time.UTC)
-	run := func(hours int, kind, outcome string) catalog.Run {
-		return catalog.Run{Kind: kind, Outcome: outcome, Started: now.Add(-time.Duration(hours) * time.Hour)}
-	}
-	h := NewHistory([]catalog.Run{run(200, "backup", "ok"), run(9, "backup", "ok"), run(8, "backup", "partly"),
-		run(7, "backup", "failed"),
-		run(2, "backup", "ok"), run(1, "drill", "ok"), run(0, "drill", "failed"), run(0, "watch", "ok")}, now)
-	var got []string
-	outages := []Outage{{From: now.Add(-6 * time.Hour), Until: now.Add(-3 * time.Hour)}}
-	for _, m := range h.picture(outages, 2*time.Hour, now) {
-		got = append(got, fmt.Sprintf("%s %.1f+%.1f", m.Class, m.X, m.Width))
-	}
-	want := "backup 158.0+2.0, failed 160.0+1.0, gap 162.0+3.0, backup 165.0+1.0, drill 166.0+1.0, " +
-		"drill failed 167.0+1.0, outage 161.5+3.0"
-	if text := strings.Join(got, ", "); text != want {
-		t.Errorf("the picture has %s\nexpected %s", text, want)
-	}
-}
-
 func TestTrackOutages(t *testing.T) {
 	at := func(hours int) time.Time { return time.Date(2026, 11, 1, hours, 0, 0, 0, time.UTC) }
 	var outages []Outage
@@ -174,7 +151,7 @@ func TestTrackOutages(t *testing.T) {
 	if want := []Outage{{at(1), at(3)}, {From: at(5)}}; !slices.Equal(outages, want) {
 		t.Errorf("the outages are %v, expected %v", outages, want)
 	}
-	if outages = trackOutages(outages, true, at(3+historyHours+1)); len(outages) != 1 {
+	if outages = trackOutages(outages, true, at(4).Add(week)); len(outages) != 1 {
 		t.Errorf("an outage is remembered for longer than the page shows it: %v", outages)
 	}
 }

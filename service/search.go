@@ -48,7 +48,11 @@ func (cw clusterWork) newSearchWatch(client *etcd.Client) *searchWatch {
 		search: func(ctx context.Context, compared []history.MissedWrites) check.Searched {
 			ctx, cancel := context.WithTimeout(ctx, compareAgainInterval)
 			defer cancel()
-			return cw.Check.Search(ctx, cw.Repository, compared)
+			found := cw.Check.Search(ctx, cw.Repository, compared)
+			if found.Deletion != nil {
+				cw.events.service.noteDeletion(cw.Config.Name, *found.Deletion)
+			}
+			return found
 		}}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/diagnosis"
+	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -44,10 +45,9 @@ type ClusterState struct {
 	Encrypted bool           `json:"-"` // the newest backup
 	Members   []MemberState  `json:"-"`
 	Agents    []AgentState   `json:"-"`
-	History   *History       `json:"-"`
+	Past      Past           `json:"-"`
 	Ranges    catalog.Ranges `json:"-"`
 	Outages   []Outage       `json:"-"`
-	RPO       time.Duration  `json:"-"`
 }
 
 // Rehearsed is what a drill found about a backup.
@@ -79,15 +79,16 @@ func (s *service) states() []ClusterState {
 		c := ClusterState{Cluster: now.Cluster, Role: now.Role, Held: now.Held, Next: now.Next,
 			Alerts: len(s.problems.list(now.Cluster))}
 		cr.mu.Lock()
-		c.Members, c.Outages, c.RPO = cr.seen.Members, slices.Clone(cr.outages), cr.cluster.RPO
+		c.Members, c.Outages = cr.seen.Members, slices.Clone(cr.outages)
 		c.Quorum = cr.seen.Quorum
 		live := cr.seen.Agents
 		cr.mu.Unlock()
 		if now.Stored != nil {
 			c.stored(*now.Stored)
+			c.Past = cr.past.of(now.Stored)
 		}
 		if until := now.StoredUntil(); !until.IsZero() {
-			c.StoredUntil, c.RPO = &until, 0 // an hour without a backup misses no objective
+			c.StoredUntil = &until
 		}
 		c.Agents = withStored(live, c.Agents)
 		all = append(all, c)
@@ -101,7 +102,8 @@ func (c *ClusterState) stored(s Stored) {
 		isUndoRecord := func(b catalog.Snapshot) bool { return b.SavedFor != "" }
 		c.Backups = new(len(slices.DeleteFunc(slices.Clone(s.Snaps), isUndoRecord)))
 	}
-	c.Listed, c.History, c.Agents, c.Ranges = &s.At, s.Hours, s.Agents, s.Changes.Ranges
+	c.Listed, c.Agents = &s.At, s.Agents
+	c.Ranges = history.JoinEarlyRanges(s.Changes.Ranges, history.EarlyLines(s.Lines))
 	c.Readiness = s.Readiness
 	for _, b := range s.Snaps {
 		if b.Failed() {

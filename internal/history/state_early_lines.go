@@ -18,6 +18,17 @@ func EarlyLines(lines []catalog.Line) map[string]string {
 	return early
 }
 
+// JoinEarlyRanges leaves out each range of an early line that the line of its restore has, too. earlyLines is the
+// result of [EarlyLines].
+func JoinEarlyRanges(ranges catalog.Ranges, earlyLines map[string]string) catalog.Ranges {
+	return slices.DeleteFunc(slices.Clone(ranges), func(early catalog.Range) bool {
+		line, isEarly := earlyLines[early.Line]
+		return isEarly && slices.ContainsFunc(ranges, func(r catalog.Range) bool {
+			return r.Line == line && r.State == early.State && r.First <= early.First && early.Last <= r.Last
+		})
+	})
+}
+
 // findRestoreOf returns the line of the restore that belongs to l, if l is one of the [EarlyLines].
 func findRestoreOf(lines []catalog.Line, l catalog.Line) (restore string, isEarly bool) {
 	if l.Source != catalog.LineLive {

@@ -1,11 +1,5 @@
 package backups
 
-import (
-	"slices"
-
-	"github.com/requorum/requorum/storage/catalog"
-)
-
 // earlyLines has the [history.EarlyLines] of all listed clusters.
 type earlyLines map[string]string
 
@@ -21,14 +15,4 @@ func (e earlyLines) joinBackups(rows []listRow) {
 			rows[i].Line, rows[i].Current = line, current[line]
 		}
 	}
-}
-
-// joinRanges leaves out each range of an early line that the line of its restore has, too.
-func (e earlyLines) joinRanges(ranges catalog.Ranges) catalog.Ranges {
-	return slices.DeleteFunc(slices.Clone(ranges), func(early catalog.Range) bool {
-		line, isEarly := e[early.Line]
-		return isEarly && slices.ContainsFunc(ranges, func(r catalog.Range) bool {
-			return r.Line == line && r.State == early.State && r.First <= early.First && early.Last <= r.Last
-		})
-	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/config"
+	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/restore/summary"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -46,7 +47,7 @@ func listRanges(ctx context.Context, a *cli.App, clusters []*cluster.Cluster) er
 	if a.JSON() {
 		return cmp.Or(a.PrintJSON(rows), partly)
 	}
-	return cmp.Or(printRanges(a, early.joinRanges(rows)), partly)
+	return cmp.Or(printRanges(a, history.JoinEarlyRanges(rows, early)), partly)
 }
 
 // rangeMeanings explain the column STATE.
@@ -107,7 +108,7 @@ func rangeTable(ranges catalog.Ranges, isBrief bool) (header []string, table [][
 
 // noteRanges prints the times that can be restored. The revisions can reach further back, and --ranges shows them.
 func noteRanges(ctx context.Context, a *cli.App, l cluster.Listing, early earlyLines) {
-	ranges := early.joinRanges(l.NewestRanges(ctx, summaryReads))
+	ranges := history.JoinEarlyRanges(l.NewestRanges(ctx, summaryReads), early)
 	if len(ranges) == 0 {
 		return
 	}
