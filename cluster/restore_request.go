@@ -2,11 +2,13 @@ package cluster
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/kube"
@@ -76,13 +78,16 @@ type ReplaceRequest struct {
 	Resume         bool
 }
 
-// ValidatePoint returns an error if At and Before name no state. It needs no cluster.
+// ValidatePoint returns an error if At, Before and From name no state of a whole cluster. It needs no cluster.
 func (f RestoreRequest) ValidatePoint() error {
 	if _, err := history.ParseRef(f.At, time.Now()); err != nil {
 		return err
 	}
 	if f.Before != "" && f.At != "" {
 		return message.Usage("--before finds the revision itself: without --at")
+	}
+	if path, isFile := strings.CutPrefix(f.From, "file:"); isFile && (dbfile.UserFile{Path: path}).IsKeyList() {
+		return fmt.Errorf("--from %s: %w", f.From, dbfile.ErrKeyList)
 	}
 	return nil
 }

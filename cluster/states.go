@@ -63,8 +63,12 @@ func (b BarsOnly) Done(string, string) { b.Close() }
 func (c *Cluster) Resolve(ctx context.Context, f *history.Finder, r history.Request) (history.Point, error) {
 	if c.File != nil {
 		r.From = c.File
+		noted := c.File.Extracted.Note
 		if _, err := f.Open(ctx, c.File); err != nil { // only then is its revision known
 			return history.Point{}, fmt.Errorf("read %s: %w", c.File, err)
+		}
+		if note := c.File.Extracted.Note; note != noted {
+			c.Note("%s: %s", c.File, note)
 		}
 		point, err := f.Resolve(ctx, r)
 		if errors.Is(err, catalog.ErrNothingToRestore) {

@@ -2,7 +2,6 @@ package restore
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -40,8 +39,8 @@ func (pl *planner) measureTiming(g *planInputs) agents.Timing {
 // because only a proven age is a reason to remove a key. It is zero for a running cluster.
 func (s *databaseSource) writtenAt() time.Time {
 	if s.Kind == history.KindFile {
-		if info, err := os.Stat(s.ID); err == nil {
-			return info.ModTime()
+		if _, modified, err := (dbfile.UserFile{Path: s.ID}).Stat(); err == nil {
+			return modified
 		}
 	}
 	if s.Time.IsZero() {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
@@ -63,17 +64,26 @@ func (sf *sourceFinder) chooseSource(ctx context.Context, g *planInputs) (src *d
 // olderData ends the note of a source that has no time, and so no RPO: a copy is younger than what it contains.
 const olderData = ", and its data can be older"
 
-// fileSource returns an etcd snapshot in a file as a source.
+// fileSource returns a snapshot or the copy of a data dir as a source.
 func fileSource(path string) (*databaseSource, error) {
-	info, err := os.Stat(path)
+	size, modified, err := dbfile.UserFile{Path: path}.Stat()
 	if err != nil {
 		return nil, fmt.Errorf("%w: --from file:%s: %w", ErrNothingToRestore, path, err)
 	}
-	return &databaseSource{
-		Source: Source{Kind: "file", ID: path, Where: path,
-			Note: "the file was written at " + stamp(info.ModTime()) + olderData},
-		from: history.FileSource(path, info.Size()),
-	}, nil
+	src := &databaseSource{
+		Source: Source{Kind: "file", ID: path, Where: path, Note: "the file was written at " + stamp(modified) + olderData},
+		from:   history.FileSource(path, size),
+	}
+
+	extract := src.from.Write
+	src.from.Write = func(ctx context.Context, dst *os.File, progress func(int64)) error {
+		err := extract(ctx, dst, progress)
+		if note := src.from.Extracted.Note; !strings.Contains(src.Note, note) { // a source can be read again
+			src.addNote(note)
+		}
+		return err
+	}
+	return src, nil
 }
 
 // chooseStored returns the state that --at or --before names, or else the latest one, whose alternatives it adds to g.

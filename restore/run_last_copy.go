@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
@@ -79,8 +80,8 @@ func (x *execution) hasSource(ctx context.Context) bool {
 	src := x.plan.Source
 	switch src.Kind {
 	case history.KindFile:
-		info, err := os.Stat(src.ID)
-		return err == nil && !info.ModTime().After(x.plan.Started)
+		_, modified, err := dbfile.UserFile{Path: src.ID}.Stat()
+		return err == nil && !modified.After(x.plan.Started)
 	case history.KindStore:
 		if src.Captured > 0 {
 			if _, err := x.archive.reloadBackup(ctx, src, ""); err != nil {

@@ -74,6 +74,19 @@ func (a *Appender) begin() (err error) {
 
 // Add adds the next row. That of a deletion has only the key.
 func (a *Appender) Add(revision int64, row []byte, deleted bool) error {
+	key := rowKey{main: revision, tombstone: deleted}
+	if revision == a.last.main {
+		key.sub = a.last.sub + 1
+	}
+	return a.put(key, row)
+}
+
+// insert adds the row of a put with any revision. Rows of one database are either all added or all inserted.
+func (a *Appender) insert(revision int64, row []byte) error {
+	return a.put(rowKey{main: revision, sub: a.last.sub + 1}, row)
+}
+
+func (a *Appender) put(key rowKey, row []byte) error {
 	const rowsPerCommit = 20_000
 	if len(a.pending)+len(row) > bytesPerCommit || a.last.sub%rowsPerCommit == rowsPerCommit-1 {
 		if err := a.tx.Commit(); err != nil {
@@ -82,10 +95,6 @@ func (a *Appender) Add(revision int64, row []byte, deleted bool) error {
 		if err := a.begin(); err != nil {
 			return err
 		}
-	}
-	key := rowKey{main: revision, tombstone: deleted}
-	if revision == a.last.main {
-		key.sub = a.last.sub + 1
 	}
 	if kv, _ := parseKeyValue(row); kv.lease != 0 { // the check of the file reports a bad row
 		a.leases[kv.lease] = true

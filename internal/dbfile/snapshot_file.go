@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"compress/bzip2"
 	"compress/gzip"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -14,11 +15,12 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// The code in snapshot_file*.go reads the etcd snapshots that other programs have written, for import and for --from
-// file:. They can be compressed, or be in an archive.
+// The code in snapshot_file*.go reads the etcd snapshots that other programs have written, for import and for
+// [UserFile]. They can be compressed, or be in an archive.
 
 // maxZstdWindow is the largest window that the program zstd unpacks without a flag.
 const maxZstdWindow = 128 << 20
@@ -43,36 +45,95 @@ type SnapshotFile struct {
 // Open reads only the first pages, and returns a [*CheckError] if they are not those of a database. The caller
 // checks the rest, and closes both the result and f.
 func OpenSnapshotFile(f *os.File) (*SnapshotFile, error) {
+	content, err := unpack(f, new(archiveWalk))
+	if err != nil {
+		return nil, err
+	}
+	if content.isJSON() {
+		return nil, errors.Join(ErrKeyList, content.Close())
+	}
+	return content.openDatabase()
+}
+
+// An unpackedFile reads a file without its compression. For a zip archive, it reads the database.
+type unpackedFile struct {
+	*bufio.Reader
+	io.Closer // the decompressor
+
+	fileSize int64
+	walk     *archiveWalk
+}
+
+// unpack opens the content of a file. walk gets the other entries of an archive.
+func unpack(f *os.File, walk *archiveWalk) (unpackedFile, error) {
 	info, err := f.Stat()
 	if err != nil {
-		return nil, err
+		return unpackedFile{}, err
 	}
 	file := bufio.NewReader(f)
-	var unpacked io.ReadCloser
-	if hasAt(file, 0, "PK\x03\x04") {
-		unpacked, err = openZip(f, info.Size())
-	} else {
-		unpacked, err = decompress(file)
-	}
-	if err != nil {
-		return nil, err
+	if err := refuseRaftFile(file, info); err != nil {
+		return unpackedFile{}, err
 	}
 
-	var db *databaseStream
-	content := bufio.NewReader(unpacked)
-	isTar := hasAt(content, 257, "ustar")
-	if isTar {
-		db, err = openTar(content)
+	var content io.ReadCloser
+	if hasAt(file, 0, zipMagic) {
+		content, err = walk.openZip(f, info.Size())
 	} else {
-		db, err = checkStart(content)
+		content, err = decompress(file)
 	}
+	return unpackedFile{Reader: bufio.NewReader(content), Closer: content, fileSize: info.Size(), walk: walk}, err
+}
+
+func (u unpackedFile) isTar() bool { return hasAt(u.Reader, 257, "ustar") }
+
+func (u unpackedFile) isJSON() bool { return !u.isTar() && beginsAsJSON(u.Reader) }
+
+// openDatabase returns the database in the content. After an error, u is closed.
+func (u unpackedFile) openDatabase() (*SnapshotFile, error) {
+	isTar, open := u.isTar(), checkStart
+	if isTar {
+		open = u.walk.openTar
+	}
+	db, err := open(u.Reader)
 	if err != nil {
-		return nil, errors.Join(explainCut(err), unpacked.Close())
+		return nil, errors.Join(explainCut(err), u.Close())
 	}
-	if _, isPlain := unpacked.(plainFile); isPlain && !isTar {
-		return &SnapshotFile{MaxSize: info.Size(), db: db, Closer: unpacked}, nil
+
+	if _, isPlain := u.Closer.(plainFile); isPlain && !isTar {
+		return &SnapshotFile{MaxSize: u.fileSize, db: db, Closer: u.Closer}, nil
 	}
-	return &SnapshotFile{MaxSize: db.size + maxUnused, IsPacked: true, db: db, Closer: unpacked}, nil
+	return &SnapshotFile{MaxSize: db.size + maxUnused, IsPacked: true, db: db, Closer: u.Closer}, nil
+}
+
+// refuseRaftFile returns an error for the files of a data dir that users take for its data.
+func refuseRaftFile(file *bufio.Reader, info os.FileInfo) error {
+	const instead = "the data is in member/snap/db. Name that file or, for --from file:, the whole data dir"
+	head, _ := file.Peek(4 * binary.MaxVarintLen64) // the next read meets the error again
+	switch {
+	case isRaftSnapshot(head, info.Size()):
+		return message.Usage("it is a snapshot of raft, without the keys of etcd 3: %s", instead)
+	case segmentName.MatchString(info.Name()):
+		return message.Usage("it is only a part of the raft log: %s", instead)
+	}
+	return nil
+}
+
+// isRaftSnapshot reports whether a file of a size begins as member/snap/*.snap does: with a checksum, and the length of
+// all the rest. The name proves nothing, because users also call the files of etcdctl *.snap.
+func isRaftSnapshot(head []byte, size int64) bool {
+	const checksumTag, dataTag = 0x08, 0x12 // of snappb.Snapshot
+	r := bytes.NewReader(head)
+	var value uint64
+	for _, want := range []byte{checksumTag, dataTag} {
+		tag, err := r.ReadByte()
+		if err == nil {
+			value, err = binary.ReadUvarint(r)
+		}
+		if err != nil || tag != want {
+			return false
+		}
+	}
+	return value == uint64(size-int64(len(head)-r.Len())) //nolint:gosec // the head is a part of the file
 }
 
 func (s *SnapshotFile) Read(p []byte) (int, error) {
@@ -149,6 +210,9 @@ func checkStart(r io.Reader) (*databaseStream, error) {
 	}
 	if head.Len() == 0 {
 		err = errors.New("the file is empty")
+	} else if err != nil && bytes.IndexByte(head.Bytes(), 0) < 0 {
+		err = errors.New("not a bbolt database, but text: name a file of etcdctl snapshot save or, for keys, " +
+			"the unchanged output of etcdctl get -w json")
 	}
 	if err != nil {
 		return nil, &CheckError{Stage: StageStructure, Err: err}

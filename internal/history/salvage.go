@@ -22,7 +22,7 @@ import (
 // from elsewhere proves nothing about the log. Then the log itself must have written the backup.
 
 // SalvagePartSize is the [dbfile.LongLog.PartSize] that balances memory and the number of starts of a server.
-const SalvagePartSize = 16 << 20
+const SalvagePartSize = dbfile.ReplayPartSize
 
 const (
 	maxManifests = 50

@@ -7,12 +7,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -21,7 +19,7 @@ import (
 // The kinds of sources that this package builds. Plans of restores store these names. A restore adds members' disks.
 const (
 	KindStore   = "store"   // a backup, perhaps with the captured changes after it
-	KindFile    = "file"    // a snapshot in a local file
+	KindFile    = "file"    // a snapshot, the copy of a data dir or a key list, see [dbfile.UserFile]
 	KindCluster = "cluster" // the running cluster
 	KindChanges = "changes" // captured changes without a backup, which are a history and no state
 )
@@ -42,6 +40,8 @@ type Source struct {
 	Member   *etcd.MemberStatus // with KindCluster
 	Split    string             // with KindCluster: a note if the members have different data, or ""
 	Follows  *catalog.Manifest  // a backup for [dbfile.Report.CompareHistory], or nil
+
+	Extracted dbfile.Extracted // with KindFile, once it is open
 
 	// Write writes the database to the empty file dst, and reports the bytes that it adds. A backup does not need it.
 	Write func(ctx context.Context, dst *os.File, progress func(int64)) error
@@ -67,37 +67,19 @@ func StoredSource(backups Fetcher, snap catalog.Snapshot, m catalog.Manifest) *S
 		Size: m.Data.Bytes, Backup: snap, Manifest: &m, backups: backups, compacted: m.CompactRevision}
 }
 
-// FileSource returns an etcd snapshot in a file of a size as a source. It can be packed, see [dbfile.OpenSnapshotFile].
+// FileSource returns a snapshot or the copy of a data dir as a source. size is that of [dbfile.UserFile.Stat], or 0.
 func FileSource(path string, size int64) *Source {
-	write := func(ctx context.Context, dst *os.File, progress func(int64)) error {
-		f, err := os.Open(path)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		db, err := dbfile.OpenSnapshotFile(f)
-		if err != nil {
-			return err
-		}
-		defer db.Close()
-		if db.IsPacked { // the caller knows only the size of the file
-			if err := requireRoom(dst, db.MaxSize); err != nil {
-				return err
-			}
-		}
-		return copyTo(ctx, dst, db, progress)
-	}
-	return &Source{Kind: KindFile, ID: path, Size: size, Write: write}
+	return UserFileSource(dbfile.UserFile{Path: path}, size)
 }
 
-// requireRoom returns an error if the disk of dst is known to have too little space for an unpacked database.
-func requireRoom(dst *os.File, size int64) error {
-	dir := disk.NearestExisting(filepath.Dir(dst.Name()))
-	if free, err := disk.Free(dir); err == nil && free < disk.WithReserve(size) {
-		return fmt.Errorf("%s has %s free, but the unpacked database needs %s, including a reserve: free some space, "+
-			"or set spool_dir to another disk", dir, catalog.Size(free), catalog.Size(disk.WithReserve(size)))
+// UserFileSource is like [FileSource], and can accept a key list.
+func UserFileSource(file dbfile.UserFile, size int64) *Source {
+	s := &Source{Kind: KindFile, ID: file.Path, Size: size}
+	s.Write = func(ctx context.Context, dst *os.File, progress func(int64)) (err error) {
+		s.Extracted, err = file.Extract(ctx, dst, progress)
+		return err
 	}
-	return nil
+	return s
 }
 
 // RunningSource returns the running cluster as a source: the member that a backup would choose. It is read as a
@@ -162,7 +144,7 @@ func copyTo(ctx context.Context, dst io.Writer, src io.Reader, progress func(int
 // Report describes the database of a source that [Finder.Open] has opened.
 func (s *Source) Report() dbfile.Report { return s.opened.Whole }
 
-// Partial reports whether the source has only some keys of its cluster. See [catalog.Manifest.Partial].
+// Partial reports whether the source is a safety copy with only some keys. See [catalog.Manifest.Partial].
 func (s *Source) Partial() bool { return s.Manifest != nil && s.Manifest.Partial }
 
 // RefusePartial returns the error for a partial source where the state of a whole cluster is needed.

@@ -121,6 +121,9 @@ func newKeysPlan(ctx context.Context, f *history.Finder, client *etcd.Client, r 
 	if !r.Undo && r.Point.Partial() { // it does not know the other keys
 		return p, r.Point.RefusePartial()
 	}
+	if r.Exact && r.Point.Extracted.IsKeyList { // a pipe is known only once it is read
+		return p, errExactOfList
+	}
 	if err := refuseRedirect(ctx, f, client, r); err != nil {
 		return p, err
 	}
@@ -294,9 +297,12 @@ func compare(ctx context.Context, f *history.Finder, client *etcd.Client, select
 			return nil, err
 		}
 		var after iter.Seq2[history.Key, error]
-		if s.point.Partial() {
+		switch {
+		case s.point.Partial():
 			after, err = currentOfPartial(ctx, f, client, s.point.Source, s.keys)
-		} else {
+		case s.point.Extracted.IsKeyList:
+			after, err = currentOf(ctx, client, before)
+		default:
 			_, after, err = history.CurrentKeys(ctx, client, s.keys)
 		}
 		if err != nil {

@@ -17,6 +17,8 @@ type KeysRequest struct {
 	At       string
 	Undo     string // the ID of a safety copy
 	FromFile bool   // the cluster's snapshot file replaces the backups
+	// FromKeyList means that this file is a key list. It is its own selection, so no keys need to be named.
+	FromKeyList bool
 
 	Overwrite bool // also put back changed keys
 	Exact     bool // also delete keys that did not exist, and Overwrite
@@ -39,8 +41,10 @@ var (
 	errUndoAndAt    = message.Usage("either --undo or --at")
 	errResetNeedsAt = message.Usage("--overwrite and --exact need --at: the state to which existing keys are reset")
 	errUndoAndFile  = message.Usage("either --undo or --from")
-	errNoSelection  = message.Usage("KEY is missing: which keys to put back; with --prefix, all that begin with it")
-	errCannotAsk    = message.NeedsYes("there is no terminal to ask on, so give --yes; --plan shows what would be written")
+	errExactOfList  = message.Usage("--exact would delete all keys that the JSON lacks, and it can have only some keys " +
+		"of the cluster: give --overwrite instead")
+	errNoSelection = message.Usage("KEY is missing: which keys to put back; with --prefix, all that begin with it")
+	errCannotAsk   = message.NeedsYes("there is no terminal to ask on, so give --yes; --plan shows what would be written")
 )
 
 // Validate returns a usage error if the request selects no keys, contradicts itself, or needs a confirmation that it
@@ -58,12 +62,14 @@ func (r KeysRequest) Validate() error {
 		return errUndoAndAt
 	case isUndo && r.FromFile:
 		return errUndoAndFile
-	case !r.All && !isUndo && !namesKeys:
+	case !r.All && !isUndo && !r.FromKeyList && !namesKeys:
 		return errNoSelection
 	case slices.Contains(r.Keys, ""):
 		return errEmptyKey
 	case (r.Overwrite || r.Exact) && !r.NamesState():
 		return errResetNeedsAt
+	case r.Exact && r.FromKeyList:
+		return errExactOfList
 	case !r.Yes && !r.DryRun && !r.CanAsk:
 		return errCannotAsk
 	}

@@ -92,9 +92,15 @@ func savedEvents(steps []KeyStep) iter.Seq2[*mvccpb.Event, error] {
 // no other key.
 func currentOfPartial(ctx context.Context, f *history.Finder, client *etcd.Client, s *history.Source,
 	keys dbfile.KeyRange) (iter.Seq2[history.Key, error], error) {
+	saved := history.Part{Source: s, First: revisionOfSavedKeys, Last: revisionOfSavedKeys}
+	return currentOf(ctx, client, history.Changes(ctx, f, saved, keys))
+}
+
+// currentOf returns what the running cluster has of some keys. It reads no other key.
+func currentOf(ctx context.Context, client *etcd.Client, keys iter.Seq2[history.Key, error]) (
+	iter.Seq2[history.Key, error], error) {
 	var known []string
-	for k, err := range history.Changes(ctx, f, history.Part{Source: s, First: revisionOfSavedKeys,
-		Last: revisionOfSavedKeys}, keys) {
+	for k, err := range keys {
 		if err != nil {
 			return nil, err
 		}

@@ -45,6 +45,9 @@ func showFile(ctx context.Context, a *cli.App, c *cluster.Cluster) error {
 	line := func(name, value string) { message.SafeLinef(a.Out, "%-14s %s", name, value) }
 	line("file", file.File+", "+catalog.Size(file.Bytes))
 	line("revision", describeRevision(file.Revision, file.CompactRevision, file.Keys, file.Leases))
+	if c.File.Extracted.IsKeyList { // the rest is unknown
+		return nil
+	}
 	line("etcd", cmp.Or(strings.TrimSuffix(file.StorageVersion, ".0"), "3.5 or older"))
 	for _, m := range file.Members {
 		line("member", m.ID+" "+m.Name+" "+strings.Join(m.PeerURLs, ","))

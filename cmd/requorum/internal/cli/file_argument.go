@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/config"
+	"github.com/requorum/requorum/internal/dbfile"
 )
 
 // A FilePlace reports whether argument i of n can be a snapshot file. The name of the cluster is not counted.
@@ -59,9 +60,12 @@ func findFile(a *App, cmd *cobra.Command, args []string, place FilePlace) int {
 	return -1
 }
 
-// isFile reports whether a word is an existing file, and cannot be a cluster, an ID or a revision. A file such as the
-// binary ./etcd must not change what a command means.
+// isFile reports whether a word is an existing file or data dir, and cannot be a cluster, an ID or a revision. A file
+// such as the binary ./etcd must not change what a command means.
 func isFile(word string) bool {
 	info, err := os.Stat(word)
-	return err == nil && info.Mode().IsRegular() && !config.IsName(word)
+	if err == nil && info.IsDir() {
+		_, _, err = dbfile.UserFile{Path: word}.Stat()
+	}
+	return err == nil && (info.Mode().IsRegular() || info.IsDir()) && !config.IsName(word)
 }

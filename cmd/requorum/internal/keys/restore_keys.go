@@ -50,7 +50,8 @@ are skipped.
 Before it writes, it saves a safety copy, which is kept for 30 days. The output ends with the command that undoes
 the writes. After an interruption, repeat the same command.
 
-With --from, it needs no store. The safety copy then stays on this machine, in --spool-dir.
+With --from, it needs no store. The safety copy then stays on this machine, in --spool-dir. For the JSON of
+"etcdctl get -w json" or "requorum get -o json", KEY is optional: all keys of the file are put back.
 
 Exit code 0 means that the named keys have the values asked for. The code is 3 if some have not, or may not have,
 and 10 if no past value is known.`,
@@ -58,6 +59,7 @@ and 10 if no past value is known.`,
   requorum restore-keys /app/db_host --store /mnt/backups
   requorum restore-keys /app/ --prefix
   requorum restore-keys --prefix /app/ --at "2h ago"
+  requorum restore-keys --from file:keys.json
 
   # In a script, add --overwrite and --yes instead of answering the question:
   requorum restore-keys /app/db_host --at "2h ago" --overwrite --yes`,
@@ -124,7 +126,7 @@ func undoFlags(given *pflag.FlagSet) (again []message.Flag) {
 
 // RunRestoreKeys puts keys back into the running cluster name.
 func RunRestoreKeys(ctx context.Context, env *wiring.Env, f RestoreKeysFlags, name string) error {
-	f.FromFile, f.CanAsk = f.from.HasFile(), cli.IsTerminal(env.In)
+	f.FromFile, f.FromKeyList, f.CanAsk = f.from.HasFile(), f.from.HasKeyList(), cli.IsTerminal(env.In)
 	if err := f.Validate(); err != nil {
 		return err
 	}
