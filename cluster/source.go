@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"net"
@@ -92,7 +93,7 @@ var otherScheme = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*:`)
 // localhost:2379.
 func (s *Source) CompleteURLs() error {
 	for i, store := range s.Stores {
-		if err := refuseRemoteDir(store); err != nil {
+		if err := cmp.Or(refuseResticStore(store), refuseRemoteDir(store)); err != nil {
 			return err
 		}
 		if strings.Contains(store, "://") || strings.TrimSpace(store) == "" {

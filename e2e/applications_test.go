@@ -153,7 +153,8 @@ func TestApplicationCommands(t *testing.T) {
 	if ran := read(t, log); len(ran) > 0 {
 		t.Fatalf("commands ran without a restore: %q", ran)
 	}
-	restored := s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "ended all watches", "command insert: succeeded")
+	restored := s.run("restore", "dcs", "--yes", "-v").
+		Exits(t, command.ExitOK, "ended all watches", "command insert: succeeded")
 	if strings.Contains(restored.Stdout+restored.Stderr, agents.HookHint) {
 		t.Error("the restore advises a setting that it has")
 	}

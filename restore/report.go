@@ -60,6 +60,8 @@ type Report struct {
 	Started     time.Time `json:"started"`
 	Ended       time.Time `json:"ended"`
 
+	// Routine are those of Notes that every such run has, and that need no action.
+	Routine []string `json:"-"`
 	// Times are the stages of [Restorer.Run]. They are complete even if it returns an error and no other field is set.
 	Times []StageTime `json:"-"`
 }

@@ -213,6 +213,7 @@ func (x *execution) report(failure error) Report {
 	for _, o := range omitted {
 		partly, kinds = append(partly, o.what), append(kinds, o.kind)
 	}
+	routine := slices.Concat(x.background, x.describeWatches())
 	r := Report{Run: p.Run, Kind: p.Kind, Resumed: x.resumed, Elsewhere: p.Elsewhere, TargetRevision: p.TargetRevision,
 		Bump: p.Bump, Effect: p.Effect,
 		Source: ReportSource{Kind: p.Source.Kind, ID: p.Source.ID, Revision: p.Source.Revision, Past: p.Source.Past,
@@ -221,7 +222,7 @@ func (x *execution) report(failure error) Report {
 		Agents:  x.verdicts,
 		Backup:  x.backup,
 		Without: p.Without, Discarded: p.Discards, Partly: partly,
-		Notes:       slices.Concat(p.Notes, x.background, x.describeWatches(), partly),
+		Notes: slices.Concat(p.Notes, routine, partly), Routine: routine,
 		PartlyKinds: kinds, Gone: x.goneMachines(x.plan), Started: p.Started,
 		Ended: now.UTC(), Unrecorded: x.unrecorded}
 	if p.reverts() || p.abandons() {

@@ -89,7 +89,7 @@ const flagTable = "\n| flag | default | meaning |\n| --- | --- | --- |\n"
 // rows returns the rows of those flags of the group that a command has.
 func (g sharedGroup) rows(c *cobra.Command) (rows string) {
 	for _, name := range g.names {
-		if f := c.Flags().Lookup(name); f != nil {
+		if f := c.Flags().Lookup(name); f != nil && !f.Hidden {
 			rows += flagRow(f)
 		}
 	}

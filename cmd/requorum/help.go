@@ -51,9 +51,9 @@ func formatHelp(a *cli.App, root *cobra.Command) {
 		}
 		cmd.Long = strings.Join(lines, "\n")
 
-		describe := describeFlags
-		if a.IsBriefScreen() {
-			describe = describeFlagsBriefly
+		describe := describeFlagsBriefly
+		if a.IsDetailed() {
+			describe = describeFlags
 		}
 		usage := globalFlags.ReplaceAllLiteralString(template, describeGlobalFlags(cmd, width))
 		cmd.SetUsageTemplate(localFlags.ReplaceAllLiteralString(usage, describe(cmd, width)))

@@ -23,11 +23,14 @@ type flagNeed int
 
 const (
 	often  flagNeed = iota
-	rarely          // the help on a screen only names these flags, unless -v is given
+	rarely          // the help has these flags only with -v
 )
 
-// onRequest is the title of the flags that a refusal names when they are needed.
-const onRequest = "If an error message asks for them"
+// The titles of groups that several commands have.
+const (
+	onRequest   = "If an error message asks for them" // a refusal names these flags when they are needed
+	tlsAndLogin = "If etcd needs TLS or a login"
+)
 
 // ownFlagGroups has the sections of the commands with many flags, by the path of the command.
 var ownFlagGroups = map[string][]flagGroup{
@@ -46,11 +49,12 @@ var ownFlagGroups = map[string][]flagGroup{
 		{onRequest, rarely, []string{"fenced", "successor", "accept-unverified"}},
 	},
 	"requorum restore": {
-		{"Flags", often, []string{"plan", "at", "before", "from", "yes"}},
-		{"Without a configuration", often, []string{"store", "data-dir", "endpoints", "path"}},
+		{"Flags", often, []string{"plan", "at", "before", "from", "gone", "yes"}},
+		{"Without a configuration", often, []string{"store", "path", "identity-file", "data-dir", "endpoints"}},
 		{"With --data-dir", rarely, []string{"finish", "decision", "name", "wal-dir", "initial-advertise-peer-urls",
-			"initial-cluster", "initial-cluster-token"}},
-		{"If a member's machine is unreachable", rarely, []string{"without", "fenced", "gone"}},
+			"initial-cluster", "initial-cluster-token", "recipient"}},
+		{tlsAndLogin, rarely, []string{"ca", "cert", "key", "server-name", "user", "password-file"}},
+		{"If a member's machine is unreachable", rarely, []string{"without", "fenced"}},
 		{onRequest, rarely, []string{"replace-healthy", "other-cluster", "allow-unsigned", "keep-leased", "drop-leased",
 			"set-password"}},
 		{"After an interruption", rarely, []string{"resume", "take-over"}},
@@ -67,17 +71,20 @@ var ownFlagGroups = map[string][]flagGroup{
 	},
 }
 
-// sharedFlagGroups has the flags that many commands take and few calls need, by their names in [cli.SourceFlags].
+// sharedFlagGroups has the flags that many commands take, by their names in [cli.SourceFlags]. The groups of a command
+// have priority.
 var sharedFlagGroups = []flagGroup{
-	{"Encrypted or signed backups", often, []string{"recipient", "identity-file", "signer"}},
-	{"If etcd needs TLS or a login", often,
-		[]string{"ca", "cert", "key", "server-name", "user", "username", "password-file"}},
-	{"Temporary files", often, []string{"spool-dir", "allow-tmpfs-spool"}},
+	{"Encrypted backups", often, []string{"identity-file", "recipient"}},
+	{"Signed backups", rarely, []string{"signer"}},
+	{tlsAndLogin, often, []string{"ca", "cert", "key", "server-name", "user", "password-file"}},
+	{"Temporary files", rarely, []string{"spool-dir", "allow-tmpfs-spool"}},
+	{"Other names of flags", rarely, []string{"dry-run", "username"}},
 }
 
 // groupFlags returns the sections for the flags of a command: its own flags, and then the shared ones.
 func groupFlags(cmd *cobra.Command) []flagGroup {
-	own, shared := ownFlagGroups[cmd.CommandPath()], findSharedGroups(cmd.LocalFlags())
+	own := ownFlagGroups[cmd.CommandPath()]
+	shared := findSharedGroups(cmd.LocalFlags(), own)
 	rest := flagGroup{title: "Flags"}
 	if len(own) > 0 {
 		rest = flagGroup{title: "Other flags", need: rarely}
@@ -85,21 +92,26 @@ func groupFlags(cmd *cobra.Command) []flagGroup {
 
 	grouped := slices.Concat(own, shared)
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		isGrouped := slices.ContainsFunc(grouped, func(g flagGroup) bool { return slices.Contains(g.names, f.Name) })
-		if !isGrouped && !f.Hidden {
+		if !hasFlag(grouped, f.Name) && !f.Hidden {
 			rest.names = append(rest.names, f.Name)
 		}
 	})
 	return slices.Concat(own, []flagGroup{rest}, shared)
 }
 
-// findSharedGroups returns those of sharedFlagGroups that a command has, with the names that it gives to their flags.
-func findSharedGroups(flags *pflag.FlagSet) (groups []flagGroup) {
-	marked := cli.SourceFlags(flags)
+func hasFlag(groups []flagGroup, name string) bool {
+	return slices.ContainsFunc(groups, func(g flagGroup) bool { return slices.Contains(g.names, name) })
+}
+
+// findSharedGroups returns those of sharedFlagGroups that a command has, with the names that it gives to their flags,
+// and without the flags of its own groups.
+func findSharedGroups(flags *pflag.FlagSet, own []flagGroup) (groups []flagGroup) {
+	needed := cli.NeededSourceFlags(flags)
+	needed["dry-run"] = flags.Lookup("dry-run")
 	for _, shared := range sharedFlagGroups {
 		group := flagGroup{title: shared.title, need: shared.need}
 		for _, usual := range shared.names {
-			if f := marked[usual]; f != nil {
+			if f := needed[usual]; f != nil && !hasFlag(own, f.Name) {
 				group.names = append(group.names, f.Name)
 			}
 		}
@@ -120,20 +132,18 @@ func describeFlags(cmd *cobra.Command, width int) string {
 	return strings.Join(sections, "\n\n")
 }
 
-// describeFlagsBriefly is like describeFlags, but only names the flags that are rarely needed.
+// describeFlagsBriefly is like describeFlags, without the flags that are rarely needed.
 func describeFlagsBriefly(cmd *cobra.Command, width int) string {
-	var sections, named []string
-	for _, g := range groupFlags(cmd) {
-		if g.need == rarely {
-			named = append(named, "  "+g.title+": --"+strings.Join(g.names, ", --"))
-		} else {
+	var sections []string
+	groups := groupFlags(cmd)
+	for _, g := range groups {
+		if g.need == often {
 			sections = append(sections, g.describe(cmd, width))
 		}
 	}
 
-	if len(named) > 0 {
-		title := fmt.Sprintf("Rarely needed flags (\"%s --help -v\" explains them):", cmd.CommandPath())
-		sections = append(sections, title+"\n"+strings.Join(named, "\n"))
+	if len(sections) < len(groups) {
+		sections = append(sections, fmt.Sprintf("For rarely needed flags: %s --help -v", cmd.CommandPath()))
 	}
 	return strings.Join(sections, "\n\n")
 }

@@ -16,7 +16,9 @@ import (
 
 func TestHelpIsPlainAndFits(t *testing.T) {
 	private := regexp.MustCompile(`(?i)\b(ghost|gate|verdict|barrier|predict|stage|exchange)s?\b`)
-	root := newRoot(wiring.NewEnv(&cli.App{}, wiring.Build{}))
+	a := &cli.App{}
+	root := newRoot(wiring.NewEnv(a, wiring.Build{}))
+	a.Verbose = true // all flags
 	for todo := []*cobra.Command{root}; len(todo) > 0; todo = append(todo[1:], todo[0].Commands()...) {
 		var help strings.Builder
 		todo[0].SetOut(&help)

@@ -6,8 +6,6 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/spf13/pflag"
-
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/etcdtest/command"
@@ -44,29 +42,6 @@ func TestOnlyLabelsOnAScreenHaveColour(t *testing.T) {
 		if got := shown(); got != tc.want {
 			t.Errorf("%s shows %q, want %q", tc.name, got, tc.want)
 		}
-	}
-}
-
-// A screen names every flag, and -v explains each.
-func TestHelpOnlyNamesRareFlags(t *testing.T) {
-	for call, isExplained := range map[string]bool{
-		"restore --help": false, "help restore": false, "restore --help -v": true, "help restore -v": true,
-	} {
-		device, shown := command.OpenScreen(t, 80)
-		if err := run(t.Context(), strings.Fields(call), cli.Streams{Out: device, Err: device}); err != nil {
-			t.Fatal(err)
-		}
-
-		help := shown()
-		if strings.Contains(help, "--fenced NAME") != isExplained || strings.Contains(help, "--help -v") == isExplained {
-			t.Errorf("whether %s explains --fenced must be %v:\n%s", call, isExplained, help)
-		}
-		restore, _, _ := newRoot(wiring.NewEnv(&cli.App{}, wiring.Build{})).Find([]string{"restore"})
-		restore.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			if !f.Hidden && !strings.Contains(help, "--"+f.Name) {
-				t.Errorf("%s lacks --%s", call, f.Name)
-			}
-		})
 	}
 }
 

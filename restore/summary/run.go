@@ -83,16 +83,11 @@ func (w *Writer) Findings(r restore.Report) {
 		w.describeEffect(loss)
 	}
 
-	// The raised revision looks like damage to a person who meets it later. After a failure, more urgent lines count.
-	if r.OK && hasVerifiedData(r) && r.Bump > 0 {
-		w.line("  note: the revision jumps by about %.0f billion in a restore; that is normal", float64(r.Bump)/1e9)
-	}
-
 	// The error of a run that is OK says what is only partly done. The caller has named the members that are gone.
 	isSaid := r.OK || slices.Equal(r.PartlyKinds, []string{"left_out"}) && w.areGone(r.Without)
 	for _, note := range r.Notes {
 		isRepeated := isSaid && slices.Contains(r.Partly, note)
-		if !isRepeated && note != agents.HookHint {
+		if !isRepeated && !slices.Contains(r.Routine, note) {
 			w.Note(note)
 		}
 	}

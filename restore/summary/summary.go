@@ -1,8 +1,8 @@
 // Package summary writes the default output of a restore, a rollback or a replacement: what will happen, what has
 // happened, and the result.
 //
-// It leaves out only what has passed. Every warning, doubt, note and failed check is written once, without its
-// background. The Go names can change.
+// It leaves out only what has passed, and routine notes. Every warning, doubt, other note and failed check is written
+// once, without its background. The Go names can change.
 package summary
 
 import (

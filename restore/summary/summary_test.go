@@ -230,3 +230,14 @@ func TestPlanExplainsWhereItsSourceEnds(t *testing.T) {
 		}
 	}
 }
+
+func TestRoutineNotesAreLeftOut(t *testing.T) {
+	p, r := plainRestore(1)
+	want := play(t, p, r)
+
+	r.Bump, r.Routine = 1e9, []string{"etcd1 runs in the background", "all watches have ended"}
+	r.Notes = r.Routine
+	if got := play(t, p, r); got != want {
+		t.Errorf("notes that need no action have changed the output:\n%s", got)
+	}
+}

@@ -30,6 +30,17 @@ func MoveToFlag(a *App, arg, flag, value string) error {
 	return a.Flags.Set(flag, value)
 }
 
+// repeatReplacing returns the choice to repeat the call with another value of a flag. There is none if a variable has
+// given the old value.
+func (c call) repeatReplacing(old, value string) []message.Choice {
+	i := slices.IndexFunc(c.Args, func(arg string) bool { return arg == old || strings.HasSuffix(arg, "="+old) })
+	if i < 0 {
+		return nil
+	}
+	c.Args = slices.Replace(slices.Clone(c.Args), i, i+1, strings.TrimSuffix(c.Args[i], old)+value)
+	return []message.Choice{message.Paste(c.Repeat(nil))}
+}
+
 // takesValue reports whether a word is a flag whose value is the next word.
 func (c call) takesValue(word string) bool {
 	name, isFlag := strings.CutPrefix(word, "--")

@@ -44,8 +44,11 @@ func (a *App) offerAfter(err error) *message.Offer {
 func (a *App) choicesAfter(err error) []message.Choice {
 	locked, _ := errors.AsType[*restore.LockedError](err)
 	stopped, _ := errors.AsType[*restore.Stopped](err)
+	misspelt, _ := errors.AsType[*cluster.StoreSpellingError](err)
 	offers := cluster.FindOffers(err)
 	switch {
+	case misspelt != nil:
+		return a.repeatReplacing(misspelt.Given, misspelt.Meant)
 	case locked != nil && locked.Dead && a.Flags.Lookup("take-over") != nil:
 		takeOver := message.Repeat(message.Flag{Name: "--take-over", Value: locked.Lock.Run})
 		return []message.Choice{takeOver.Noting("continues in the place of the dead process")}

@@ -36,6 +36,7 @@ func (a *App) ImplyCluster(cmd *cobra.Command) {
 		if !isByFlags || slices.ContainsFunc(args, config.IsName) { // else the stores need not be asked
 			var err error
 			if names, err = a.ClusterNames(cmd); err != nil {
+				a.Flags = cmd.Flags() // for the offer; arguments are checked before begin
 				return err
 			}
 		}

@@ -37,8 +37,8 @@ func HelpWidth(a *App, to io.Writer) int {
 // IsScreen reports whether stdout is a terminal that a user reads.
 func IsScreen(a *App) bool { return screenWidth(a.Out) > 0 }
 
-// IsBriefScreen reports whether stdout is a terminal, and no detail was asked for. Tables and help then leave out what
-// does not fit. The words of a message must not depend on it.
+// IsBriefScreen reports whether stdout is a terminal, and no detail was asked for. Tables then leave out what does not
+// fit. The words of a message must not depend on it.
 func (a *App) IsBriefScreen() bool { return IsScreen(a) && !a.IsDetailed() }
 
 // isReporter reports whether a stream leads through the bars to stderr.

@@ -44,6 +44,13 @@ func SourceFlags(flags *pflag.FlagSet) map[string]*pflag.Flag {
 	return marked
 }
 
+// NeededSourceFlags is like SourceFlags, without the flags that a command only accepts.
+func NeededSourceFlags(flags *pflag.FlagSet) map[string]*pflag.Flag {
+	needed := SourceFlags(flags)
+	maps.DeleteFunc(needed, func(_ string, f *pflag.Flag) bool { return f.Hidden })
+	return needed
+}
+
 // readVariables sets the flags of a call without a configuration from the environment. It can be called again.
 func (a *App) readVariables(cmd *cobra.Command) {
 	flags := cmd.Flags()
@@ -76,7 +83,7 @@ func (a *App) UseFlags(cluster string) {
 	var visit func(cmd *cobra.Command)
 	visit = func(cmd *cobra.Command) {
 		_, verb, _ := strings.Cut(cmd.CommandPath(), " ")
-		a.inherited[verb] = inheritFlags(given, SourceFlags(cmd.Flags()))
+		a.inherited[verb] = inheritFlags(given, NeededSourceFlags(cmd.Flags()))
 		for _, sub := range cmd.Commands() {
 			visit(sub)
 		}
@@ -127,7 +134,7 @@ func WithOverrides(a *App, c message.Command) message.Command {
 		return c
 	}
 
-	given, taken := SourceFlags(a.Flags), SourceFlags(cmd.Flags())
+	given, taken := SourceFlags(a.Flags), NeededSourceFlags(cmd.Flags())
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if taken[name] != nil {
 			c = c.With(FlagsOf("--"+taken[name].Name, given[name])...)

@@ -4,17 +4,21 @@ package restore
 
 import (
 	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
 	"strings"
-
-	"github.com/requorum/requorum/restore/summary"
 
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/summary"
 )
 
 func NewRestoreCommand(env *wiring.Env) *cobra.Command {
@@ -50,11 +54,18 @@ accepts the risk. After an interruption, repeat the same command.`,
 			return env.ClusterAndOptional(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if key := local.source.Key; isEtcdKey(key) && local.source.Cert == "" {
+				local.source.Key = "" // so that the offer does not take it for a certificate's key
+				return refuseKey(env, strings.Join(args[:min(1, len(args))], ""), key)
+			}
 			if len(args) == 2 {
 				if err := readArgument(env, args[0], args[1]); err != nil {
 					return err
 				}
 				args = args[:1]
+			}
+			if err := f.ValidatePoint(); errors.Is(err, dbfile.ErrKeyList) {
+				return offerKeys(env, err, "the keys of the file", args...)
 			}
 			if err := local.validate(cmd); err != nil {
 				return err
@@ -86,7 +97,8 @@ accepts the risk. After an interruption, repeat the same command.`,
 			"(default: the newest backup, and the writes saved since)")
 	flags.StringVar(&f.Before, "before", "", "go back to just before the last change of `KEY`")
 	flags.StringVar(&f.From, "from", "",
-		"take the data from this `SOURCE`: \"file:PATH\" (a snapshot), \"survivor:MEMBER\" (a member's data dir), "+
+		"take the data from this `SOURCE`: \"file:PATH\" (a snapshot, or the copy of a data dir), "+
+			"\"survivor:MEMBER\" (a member's data dir), "+
 			"\"store:NAME\" (the backups in one store), or just \"store\" (those in any store). "+
 			"Without this flag, requorum chooses, and shows its choice")
 	cli.AddPlan(cmd, &f.Plan, "show what would be done and change nothing")
@@ -109,16 +121,41 @@ accepts the risk. After an interruption, repeat the same command.`,
 // readArgument makes the argument after the cluster the value of --at. A key leads to restore-keys.
 func readArgument(env *wiring.Env, name, arg string) error {
 	if strings.HasPrefix(arg, "/") {
-		putBack := message.Run("restore-keys", append(strings.Fields(name), arg)...).With(cli.FlagsOf("--at",
-			env.Flags.Lookup("at"))...)
-		putBack.Command = cli.WithOverrides(env.App, putBack.Command)
-		return &message.Error{Err: message.Usage("%s is a key, and restore replaces the whole cluster", arg),
-			Offer: message.Of(putBack.Noting("puts this key back"))}
+		return refuseKey(env, name, arg)
 	}
 	if env.Flags.Changed("at") {
 		return message.Usage("either %s or --at: both choose the state to restore", arg)
 	}
 	return cli.MoveToFlag(env.App, arg, "at", arg)
+}
+
+// isEtcdKey reports whether the value of --key is probably meant as for restore-keys, because no such file exists.
+func isEtcdKey(value string) bool {
+	_, err := os.Stat(value)
+	return strings.HasPrefix(value, "/") && errors.Is(err, fs.ErrNotExist)
+}
+
+// refuseKey returns the error for a key that was given to restore.
+func refuseKey(env *wiring.Env, name, key string) error {
+	return offerKeys(env, message.Usage("%s is a key, and restore replaces the whole cluster", key), "this key", name, key)
+}
+
+// offerKeys adds restore-keys with some arguments to an error, in a form that also runs without a terminal. what names
+// the keys. An empty argument is a cluster without a name.
+func offerKeys(env *wiring.Env, err error, what string, args ...string) error {
+	putBack := message.RunGlobal("restore-keys").Noting("puts " + what + " back")
+	putBack.Command.Args = slices.DeleteFunc(args, func(arg string) bool { return arg == "" })
+	for _, flag := range []string{"at", "from", "plan", "dry-run", "yes"} {
+		putBack = putBack.With(cli.FlagsOf("--"+flag, env.Flags.Lookup(flag))...)
+	}
+	putBack.Command = cli.WithOverrides(env.App, putBack.Command)
+
+	asksNothing := slices.ContainsFunc([]string{"plan", "dry-run", "yes"}, env.Flags.Changed)
+	if !asksNothing && !cli.IsTerminal(env.In) {
+		putBack = putBack.With(message.Switch("--plan")).
+			Noting("shows the change; with --yes instead, it puts " + what + " back")
+	}
+	return &message.Error{Err: err, Offer: message.Of(putBack)}
 }
 
 // openForRun returns the cluster of a restore or a rollback. The database of an unfinished run stays in the spool.

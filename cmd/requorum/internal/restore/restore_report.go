@@ -94,6 +94,9 @@ func (w reportWriter) opened() {
 		return
 	}
 	w.line("  opened   at revision %d, cluster id %s", w.TargetRevision, cli.OrUnknown(w.ClusterID))
+	if w.Bump > 0 { // the raised revision looks like damage to a person who meets it later
+		w.line("           the revision jumps by about %.0f billion in a restore; that is normal", float64(w.Bump)/1e9)
+	}
 	if len(w.Agents) > cli.FewVerdicts {
 		removed := 0
 		for _, g := range w.Ghosts {

@@ -36,7 +36,7 @@ func (env *Env) Cluster(f *SourceFlags, name string) (*cluster.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if user != "" { // splitUser has emptied the flag, which suggested commands repeat
+	if user != "" && f.connects { // splitUser has emptied the flag, which suggested commands repeat
 		f.user, f.Username = f.Username, ""
 	}
 	env.UseFlags(c.Settings.Name)
@@ -99,19 +99,20 @@ func (env *Env) ClusterFromFlags(f *SourceFlags, name string) (*cluster.Cluster,
 	if err := env.ReadEtcdctl(f, name); err != nil {
 		return nil, err
 	}
-	if err := f.CompleteURLs(); err != nil {
-		return nil, err
-	}
-
 	mayMeanIdentity := f.Key != "" && f.Cert == "" && env.Flags.Lookup("identity-file") != nil
 	if mayMeanIdentity {
 		return nil, message.Usage("--%s is the private key of --cert, which is missing; the key that decrypts backups is "+
 			"--identity-file", f.keyFlag)
 	}
 
-	f.MayUseLocalEtcd = f.connects() && !f.NeedsNoEtcd
-	c, err := env.OpenSource(f.Source, name)
-	return c, err
+	if !f.connects && len(f.Stores) > 0 {
+		f = f.withoutEtcd()
+	}
+	if err := f.CompleteURLs(); err != nil {
+		return nil, err
+	}
+	f.MayUseLocalEtcd = f.connects && !f.NeedsNoEtcd
+	return env.OpenSource(f.Source, name)
 }
 
 // Clusters returns the named cluster, or all of the configuration or of the stores.

@@ -13,7 +13,10 @@ import (
 // ReadEtcdctl completes the flags of a cluster with --user, and with etcdctl's variables unless a configuration names
 // the cluster. Variables add nothing to a login that flags describe.
 func (env *Env) ReadEtcdctl(f *SourceFlags, name string) error {
-	if f.connects() && env.ReadableConfig().Clusters[name] == nil {
+	if !f.connects {
+		return nil
+	}
+	if env.ReadableConfig().Clusters[name] == nil {
 		var used usedVariables
 		endpoints := strings.Join(f.Endpoints, ",")
 		used.read(&endpoints, "ENDPOINTS")

@@ -50,7 +50,7 @@ func TestDefaultEndpoint(t *testing.T) {
 		{variable: "http://127.0.0.1:1", want: "[http://127.0.0.1:1]"},
 	} {
 		t.Setenv("ETCDCTL_ENDPOINTS", c.variable)
-		c.flags.Stores, c.flags.keyFlag = []string{"bk"}, "key"
+		c.flags.Stores, c.flags.connects = []string{"bk"}, true
 		target, err := NewEnv(&cli.App{Quiet: true}, Build{}).ClusterFromFlags(&c.flags, "")
 		if err != nil {
 			t.Fatal(err)
