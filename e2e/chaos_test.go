@@ -319,12 +319,11 @@ func spanOf(path string) (first, last int64) {
 // killYoungJoin kills serve as soon as it has stored a joined object, and returns what the kill has hit.
 func (c *chaos) killYoungJoin(serve *command.Command) string {
 	const enough = 10 // more than a join leaves alone
-	begin := len(c.changeObjects())
-	until(c.t, "objects to join", func() bool {
+	c.propAwaitCaptured(c.write)
+	until(c.t, "objects to join in the newest stream", func() bool {
 		c.write()
-		objects := len(c.changeObjects())
-		begin = min(begin, objects)
-		return objects >= begin+enough
+		all := c.changeObjects()
+		return len(all) >= enough && filepath.Dir(all[len(all)-enough]) == filepath.Dir(all[len(all)-1])
 	})
 	serve.Kill(c.t)
 

@@ -41,7 +41,7 @@ const (
 	interval = 5 * time.Second
 	lockTime = 30 * day
 
-	idleTarget, busyTarget = 120, 1700 // requests an hour
+	idleTarget, busyTarget, lockedTarget = 120, 1400, 1555 // requests an hour
 )
 
 // A load is one cluster with the settings that init writes, in a mock of a cloud.
@@ -73,7 +73,7 @@ func TestRequestsOfADay(t *testing.T) {
 		load{cloud: name, age: 8 * day}.expectAtMost(t, "idle", day, idleTarget)
 		load{cloud: name, age: 8 * day, isBusy: true}.expectAtMost(t, "busy", day, busyTarget)
 		locked := load{cloud: name, isBusy: true, isLocked: true}
-		first := locked.expectAtMost(t, "locked-new", day, busyTarget)
+		first := locked.expectAtMost(t, "locked-new", day, lockedTarget)
 		locked.age = lockTime
 		locked.expectAtMost(t, "locked-old", day, 1.2*first)
 	}

@@ -105,7 +105,7 @@ func (j *Joiner) Round(ctx context.Context, stream *archive.Stream) error {
 	}
 
 	listing, cancel := context.WithTimeout(ctx, listTime)
-	h := history.Load(listing, withArchive{j.Repository, j.archive})
+	h := (&history.History{Backups: withArchive{j.Repository, j.archive}}).ReloadBackups(listing) // marks do not matter
 	cancel()
 	newest, _ := catalog.Newest(h.Snaps)
 	listing, cancel = context.WithTimeout(ctx, stepTime)
@@ -127,6 +127,8 @@ func (j *Joiner) Round(ctx context.Context, stream *archive.Stream) error {
 		}
 		if j.search.note(err); err != nil {
 			errs[len(joined)] = fmt.Errorf("search the new changes for deleted keys: %w", err)
+		} else if len(joined) == 0 { // without joins, no saved download pays for the requests of the search
+			j.search.toSkip = 1
 		}
 	}
 

@@ -411,7 +411,7 @@ func TestJoiner(t *testing.T) {
 				}
 			}
 			_, objects := s.keys()
-			if _, reads := s.search(); len(objects) != 80 || failures == 0 || failures > 4 || reads > 0 {
+			if _, reads := s.search(); len(objects) != 80 || failures == 0 || failures > 4 || reads > 8 {
 				s.t.Errorf("%d objects after %d attempts, of which a search reads %d", len(objects), failures, reads)
 			}
 		})

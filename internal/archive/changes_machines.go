@@ -25,10 +25,14 @@ func (l Listing) FindMachines(ctx context.Context, since time.Time) (seen []Sigh
 			return o.Time.Before(since) || o.Failed || o.Size > sightedBytes || o.outlines > 0
 		})
 
-		for _, o := range objects[max(0, len(objects)-sightedObjects):] {
-			c := &Chain{Stream: s, archive: l.Archive.Signed(), file: &memoryFile{}, read: map[Object]*download{}}
-			c.download(ctx, []Object{o})
-			pieces, _ := c.readPieces(ctx, Span{o.Last, o.Last})
+		objects = objects[max(0, len(objects)-sightedObjects):]
+		all := Chain{Stream: s, archive: l.Archive.Signed(), file: &memoryFile{}, read: map[Object]*download{}}
+		all.download(ctx, objects)
+
+		for _, o := range objects {
+			one := all
+			one.read = map[Object]*download{o: all.read[o]}
+			pieces, _ := one.readPieces(ctx, Span{o.Last, o.Last})
 			for _, p := range pieces {
 				if p.machine() != "" {
 					seen = append(seen, Sighting{Machine: p.machine(), Time: p.Time})

@@ -70,7 +70,8 @@ func (f *Finder) archive(onlySigned bool) *archive.Archive {
 // A Break is where the changes after a backup end, although later ones were captured.
 type Break struct {
 	Why    string
-	Behind bool // later changes can be read, or may be when a store answers
+	Err    error // why the next change cannot be read, or nil
+	Behind bool  // later changes can be read, or may be when a store answers
 	// Unsigned is the revision up to which changes follow whose first one lacks only its signature, or 0.
 	Unsigned int64
 	// Restarted is when capture began again behind the break, if it has no backup to continue yet, or zero.
@@ -122,7 +123,7 @@ func (f *Finder) extend(ctx context.Context, p Point, until int64) (Point, error
 		if best.Broken != nil {
 			why = best.Broken.Error()
 		}
-		p.Break = Break{Behind: best.Behind || best.Broken == nil || end.Last > best.Stream.End().Last}
+		p.Break = Break{Err: best.Broken, Behind: best.Behind || best.Broken == nil || end.Last > best.Stream.End().Last}
 		p.Break.Why = fmt.Sprintf("changes were captured up to revision %d of %s, but the last good revision is %d: %s",
 			end.Last, end.Time.Format(time.RFC3339), p.Revision, why)
 		p.Break.Restarted = listed.Restarted(p.Backup)
