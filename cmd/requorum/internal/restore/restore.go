@@ -143,8 +143,9 @@ func refuseKey(env *wiring.Env, name, key string) error {
 // offerKeys adds restore-keys with some arguments to an error, in a form that also runs without a terminal. what names
 // the keys. An empty argument is a cluster without a name.
 func offerKeys(env *wiring.Env, err error, what string, args ...string) error {
-	putBack := message.RunGlobal("restore-keys").Noting("puts " + what + " back")
-	putBack.Command.Args = slices.DeleteFunc(args, func(arg string) bool { return arg == "" })
+	args = slices.DeleteFunc(args, func(arg string) bool { return arg == "" })
+	putBack := message.Run("restore-keys", args...).Noting("puts " + what + " back")
+	putBack.Command.IsGlobal = len(args) == 0 // it needs no name either
 	for _, flag := range []string{"at", "from", "plan", "dry-run", "yes"} {
 		putBack = putBack.With(cli.FlagsOf("--"+flag, env.Flags.Lookup(flag))...)
 	}
