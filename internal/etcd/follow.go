@@ -86,16 +86,35 @@ func (f follower) follow(ctx context.Context) {
 	case errors.Is(err, ErrAuth), errors.Is(err, ErrProxy): // the endpoint serves, but hides the members
 		return
 	case err != nil:
-		if len(remembered.Members) == 0 {
-			remembered = f.readStoredMembers(ctx)
+		if list, err = f.askOthers(ctx, remembered, nil); err != nil {
+			list, remembered, err = f.askStoredMembers(ctx, remembered)
 		}
-		discovered := f.connect(ctx, remembered, followTimeout)
-		f.setEndpoints(slices.Concat(f.activeTyped(), discovered))
-		if list, err = f.readList(ctx, discovered); err != nil {
+		if err != nil {
 			return
 		}
 	}
 	f.apply(ctx, list, remembered, followTimeout)
+}
+
+// askOthers uses the members beside the typed endpoints and the kept ones, and returns their current member list.
+func (f follower) askOthers(ctx context.Context, others otherMembers, kept []*endpoint) (Membership, error) {
+	discovered := f.connect(ctx, others, followTimeout)
+	f.setEndpoints(slices.Concat(f.activeTyped(), kept, discovered))
+	return f.readList(ctx, discovered)
+}
+
+// askStoredMembers is askOthers for the members of the newest backup that were not asked yet. Another machine can have
+// taken that backup after the remembered members were replaced.
+func (f follower) askStoredMembers(ctx context.Context, remembered otherMembers) (Membership, otherMembers, error) {
+	stored := f.readStoredMembers(ctx, remembered)
+	stored.Members = slices.DeleteFunc(stored.Members, func(m otherMember) bool {
+		wasAsked := slices.ContainsFunc(remembered.Members, func(r otherMember) bool { return r.ID == m.ID })
+		return wasAsked || slices.ContainsFunc(m.URLs, func(u string) bool { return f.find(u) != nil })
+	})
+
+	isTyped := func(e *endpoint) bool { return !e.isDiscovered() }
+	list, err := f.askOthers(ctx, stored, slices.DeleteFunc(slices.Clone(f.endpoints), isTyped))
+	return list, stored, err
 }
 
 // readList returns the first current member list that one of the endpoints returns.
@@ -146,9 +165,18 @@ func (f follower) apply(ctx context.Context, list Membership, remembered otherMe
 	areOthersReached := len(discovered) > 0 && len(discovered) == len(others.Members)
 	isRemoved := func(e *endpoint) bool {
 		responds := slices.ContainsFunc(responses, func(s MemberStatus) bool { return s.Endpoint == e.name })
-		return !responds && isUnlisted(e) && f.wasMember(e, list, areOthersReached)
+		return !responds && isUnlisted(e) && f.wasMember(e, list, others, areOthersReached)
 	}
-	f.setEndpoints(slices.Concat(slices.DeleteFunc(slices.Clone(f.typed), isRemoved), discovered))
+	var kept []*endpoint
+	for _, e := range f.typed {
+		if !isRemoved(e) {
+			kept = append(kept, e)
+		} else if !slices.Contains(others.Typed, e.name) {
+			others.Typed = append(others.Typed, e.name)
+		}
+	}
+	slices.Sort(others.Typed)
+	f.setEndpoints(slices.Concat(kept, discovered))
 	f.remember(others)
 }
 
@@ -163,27 +191,31 @@ func (c *Client) readTypedStatus(ctx context.Context) []MemberStatus {
 
 // wasMember reports whether a typed endpoint that is neither listed nor responds has belonged to a removed member. It
 // can also be a mistake, or another address of a member that is down.
-func (c *Client) wasMember(e *endpoint, list Membership, areOthersReached bool) bool {
-	known := c.options.Members
-	if len(known) == 0 { // then only a successor shows it
+func (c *Client) wasMember(e *endpoint, list Membership, others otherMembers, areOthersReached bool) bool {
+	known, isRecorded := c.options.Members, slices.Contains(others.Typed, e.name)
+	if len(known) == 0 { // without a record, only a successor shows it
 		isListed := func(typed *endpoint) bool { return len(listedAt(list, typed)) > 0 }
-		return areOthersReached && (c.HasDropped() || slices.ContainsFunc(c.typed, isListed))
+		return isRecorded || areOthersReached && (c.HasDropped() || slices.ContainsFunc(c.typed, isListed))
 	}
 
 	isListed := func(k KnownMember) bool {
 		return slices.ContainsFunc(list.Members, func(m Member) bool { return slices.Contains(m.PeerURLs, k.PeerURL) })
 	}
 	isRemoved := func(k KnownMember) bool { return k.ClientURL == e.name && !isListed(k) }
-	return slices.ContainsFunc(known, isRemoved) && (c.HasDropped() || slices.ContainsFunc(known, isListed))
+	return slices.ContainsFunc(known, isRemoved) && (isRecorded || c.HasDropped() || slices.ContainsFunc(known, isListed))
 }
 
 // selectOthers returns the voters that no typed endpoint names, each with its URLs that may be used.
 func (c *Client) selectOthers(list Membership, remembered otherMembers) otherMembers {
 	// A loopback URL means this machine only if the members run here. Behind a tunnel or a proxy, they do not.
 	runsHere := remembered.ClusterID == list.ClusterID && slices.ContainsFunc(remembered.urls(), network.IsLoopbackURL)
+	others := otherMembers{ClusterID: list.ClusterID}
 	var named []uint64
 	for _, e := range c.typed {
 		ids := listedAt(list, e)
+		if len(ids) > 0 || remembered.ClusterID == list.ClusterID && slices.Contains(remembered.Typed, e.name) {
+			others.Typed = append(others.Typed, e.name)
+		}
 		runsHere = runsHere || len(ids) > 0 && network.IsLoopbackURL(e.url())
 		if len(ids) == 1 { // every member may advertise localhost
 			named = append(named, ids[0])
@@ -196,7 +228,6 @@ func (c *Client) selectOthers(list Membership, remembered otherMembers) otherMem
 			net.ParseIP(u.Hostname()).IsUnspecified() || network.IsLoopbackURL(listed) && !runsHere
 	}
 
-	others := otherMembers{ClusterID: list.ClusterID}
 	for _, m := range list.Members {
 		other := otherMember{ID: m.ID, URLs: slices.DeleteFunc(slices.Clone(m.ClientURLs), isUnusable)}
 		if m.IsLearner || len(other.URLs) == 0 || slices.Contains(named, m.ID) {

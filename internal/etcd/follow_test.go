@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -88,4 +89,31 @@ func TestFollow(t *testing.T) {
 	followTo(t, o, servers.Endpoints()...)
 	manifest.ClusterID = etcd.HexID(1)
 	followTo(t, o, typed.ClientURL)
+}
+
+// The only typed member is replaced, and later the only remembered one.
+func TestFollowReplacedMembers(t *testing.T) {
+	t.Parallel()
+	need.Tier(t, need.Nightly) // etcd makes each change of its members wait for 5 s
+	servers := etcdtest.StartCluster(t, etcdtest.Options{Members: 2})
+	typed, second := servers.Members[0], servers.Members[1]
+	remove := func(old, by *etcdtest.Member) {
+		id, client := old.ID(t), dial(t, etcd.Options{Endpoints: []string{by.ClientURL}})
+		eventually(t, func() error { return client.RemoveMember(t.Context(), id) })
+		old.Kill(t)
+		by.WaitHealthy(t)
+	}
+	o := etcd.Options{Endpoints: []string{typed.ClientURL}, Memory: etcd.Memory{SpoolDir: t.TempDir()}}
+	followTo(t, o, servers.Endpoints()...)
+	remove(typed, second)
+	followTo(t, o, second.ClientURL)
+
+	servers.Members = servers.Members[1:]
+	third := servers.AddMember(t)
+	remove(second, third)
+	o.Memory.NewestBackup = func(context.Context) (catalog.Manifest, error) {
+		return catalog.Manifest{Signed: true, ClusterID: etcd.HexID(third.Status(t).Header.ClusterId),
+			Members: []catalog.Member{{ID: etcd.HexID(third.ID(t)), ClientURLs: []string{third.ClientURL}}}}, nil
+	}
+	followTo(t, o, third.ClientURL)
 }

@@ -24,7 +24,7 @@ type Memory struct {
 	// SpoolDir keeps the members for later processes of this user with the same Name and endpoints.
 	SpoolDir string
 	Name     string
-	// NewestBackup returns the manifest of the newest backup. It is called only if the spool has no members.
+	// NewestBackup returns the manifest of the newest backup. It is called only if no member in the spool serves.
 	NewestBackup func(context.Context) (catalog.Manifest, error)
 }
 
@@ -32,6 +32,8 @@ type Memory struct {
 type otherMembers struct {
 	ClusterID uint64        `json:"cluster_id"`
 	Members   []otherMember `json:"members"`
+	// Typed are the typed endpoints that are known to have led to members of this cluster, now or earlier.
+	Typed []string `json:"typed,omitempty"`
 }
 
 type otherMember struct {
@@ -105,7 +107,7 @@ func writeMembers(path string, others otherMembers) error {
 
 // readStoredMembers returns the members of the newest backup. Whoever can write to the store can choose their URLs and
 // ids, so the manifest must be signed, or TLS must prove that a server belongs to the cluster.
-func (c *Client) readStoredMembers(ctx context.Context) otherMembers {
+func (c *Client) readStoredMembers(ctx context.Context, remembered otherMembers) otherMembers {
 	if c.options.Memory.NewestBackup == nil {
 		return otherMembers{}
 	}
@@ -120,7 +122,7 @@ func (c *Client) readStoredMembers(ctx context.Context) otherMembers {
 		id, _ := strconv.ParseUint(m.ID, 16, 64)
 		list.Members = append(list.Members, Member{ID: id, ClientURLs: m.ClientURLs, IsLearner: m.Learner})
 	}
-	return c.selectOthers(list, otherMembers{})
+	return c.selectOthers(list, remembered)
 }
 
 // verifiesServers reports whether TLS accepts only servers that the user has chosen, by their CA or by their name.

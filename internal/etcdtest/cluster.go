@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -130,7 +131,11 @@ func (c *Cluster) isPortTaken() bool {
 // prepareMember adds a member with ports and directories, but without arguments.
 func (c *Cluster) prepareMember(t testing.TB) *Member {
 	t.Helper()
-	name := fmt.Sprintf("%s%d", c.opt.Name, len(c.Members)+1)
+	var name string
+	isTaken := func(m *Member) bool { return m.Name == name } // after a test has taken an earlier member out
+	for n := len(c.Members) + 1; name == "" || slices.ContainsFunc(c.Members, isTaken); n++ {
+		name = fmt.Sprint(c.opt.Name, n)
+	}
 	dir := filepath.Join(c.opt.Dir, name)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
