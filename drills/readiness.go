@@ -2,6 +2,7 @@ package drills
 
 import (
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/requorum/requorum/internal/diagnosis"
@@ -34,8 +35,12 @@ func (r *Report) noteOtherVersion() {
 	if r.Kind != Sandbox || own == "" || strings.HasPrefix(used, own[:strings.LastIndexByte(own, '.')+1]) {
 		return
 	}
+	advice := "install it on this machine, or name it in etcd_binary"
+	if isInPod := os.Getenv("KUBERNETES_SERVICE_HOST") != ""; isInPod {
+		advice = "add it to the pod's image or volumes, and name it in etcd_binary (with Helm: settings.etcd_binary)"
+	}
 	r.Notes = append(r.Notes, fmt.Sprintf("the drill ran on etcd %s, and the backup is of etcd %s: to rehearse on "+
-		"that version, install it on this machine, or name it in etcd_binary", used, own))
+		"that version, %s", used, own, advice))
 }
 
 // addReadiness takes over the parts of a result that were tried in the quarter.
