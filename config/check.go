@@ -101,7 +101,7 @@ func (ch *checker) hasFaultyKeys(key string) bool {
 func (ch *checker) cluster(key string, cl *Cluster) {
 	ch.connection(key, cl.Connection)
 	if len(cl.Endpoints) == 0 && len(cl.Members) == 0 && ch.source.Line > 0 && !ch.Written(key+".endpoints") &&
-		!ch.Written(key+".distribution") {
+		!ch.Written(key+".endpoints_from") && !ch.Written(key+".distribution") {
 		ch.Add(key+".endpoints", "the key is missing", "list the members' client URLs")
 	}
 	ch.reportEmpty(key+".endpoints", len(cl.Endpoints))

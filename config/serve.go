@@ -112,7 +112,8 @@ func (ch *checker) atLeastOne(key string, n int) {
 
 func (ch *checker) election(e Election) {
 	ch.connection("election", e.Connection)
-	if len(e.Endpoints) == 0 && !ch.Wrong("election") && !ch.Wrong("election.endpoints") {
+	if len(e.Endpoints) == 0 && !ch.Wrong("election") && !ch.Wrong("election.endpoints") &&
+		!ch.Written("election.endpoints_from") {
 		ch.Add("election.endpoints", "there is no endpoint",
 			"list the client URLs of the etcd that several replicas of serve share")
 	}

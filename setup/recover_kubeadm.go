@@ -21,6 +21,7 @@ import (
 
 // recoverKubernetes adds the files and the members to the keys of the cluster in a manifest, if it lacks them.
 func (r recovery) recoverKubernetes(ctx context.Context, m catalog.Manifest, top, keys map[string]any) {
+	listEndpoints(keys, m)
 	apiServer, _ := keys["files_from"].(string)
 	hasMembers := keys["members"] != nil || keys["distribution"] != nil || keys["statefulset"] != nil
 	seeksMembers := !hasMembers && mayBeKubernetes(m, keys)
@@ -54,6 +55,22 @@ func (r recovery) recoverKubernetes(ctx context.Context, m catalog.Manifest, top
 			"tls, without serve and election")
 	case err != nil || len(backups) == 0 && h.SnapsErr != nil:
 		r.note("warning: it has no members, and the backup cannot supply them: %v", cmp.Or(err, h.SnapsErr))
+	}
+}
+
+// listEndpoints replaces endpoints_from by the client URLs in a backup, because a new machine has no static pod yet.
+func listEndpoints(keys map[string]any, backup catalog.Manifest) {
+	var urls []any
+	for _, m := range backup.Members {
+		if !m.Learner && len(m.ClientURLs) > 0 {
+			urls = append(urls, m.ClientURLs[0])
+		}
+	}
+	if keys["endpoints_from"] != nil && keys["endpoints"] == nil && len(urls) > 0 {
+		keys["endpoints"] = urls
+	}
+	if keys["endpoints"] != nil {
+		delete(keys, "endpoints_from")
 	}
 }
 

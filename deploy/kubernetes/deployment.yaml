@@ -40,7 +40,7 @@ spec:
         app.kubernetes.io/component: serve
         app.kubernetes.io/name: requorum
       annotations:
-        requorum.io/configuration: 7b28883f18eaf704
+        requorum.io/configuration: 8ddf9193cbe5c3bf
     spec:
       serviceAccountName: requorum
       automountServiceAccountToken: false
@@ -51,6 +51,15 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector: {matchLabels: {app.kubernetes.io/name: requorum, app.kubernetes.io/component: serve}}
       enableServiceLinks: false
+      tolerations:
+      - effect: NoExecute
+        key: node.kubernetes.io/not-ready
+        operator: Exists
+        tolerationSeconds: 10
+      - effect: NoExecute
+        key: node.kubernetes.io/unreachable
+        operator: Exists
+        tolerationSeconds: 10
       securityContext:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch

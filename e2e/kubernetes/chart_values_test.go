@@ -88,6 +88,43 @@ func TestChartGivesEveryPodTheUsualValues(t *testing.T) {
 	rehearse(t, chartSource, allObjects+"image=own:1").Exits(t, command.ExitOK, `image: "own:1"`, "image: own:1")
 }
 
+// Argo CD sees no cluster, and would restart the pods if two results differed.
+func TestChartForKubeadmHasNoAddress(t *testing.T) {
+	const values = "kubeadm=true,unencrypted=true,store.s3.bucket=b,replicas=2,serve.tlsSecret=a,serve.tokenSecret=b"
+	template := func(more string) command.Result {
+		return runHelm(t, "template", "requorum", chartSource, "--set", values+more).Exits(t, command.ExitOK)
+	}
+	first := template("").Exits(t, command.ExitOK, "endpoints_from: "+manifests+"/etcd.yaml")
+	mustLack(t, first, "endpoints:")
+	if second := template(""); second.Stdout != first.Stdout {
+		t.Errorf("the manifests differ:\n%s\n%s", first.Stdout, second.Stdout)
+	}
+	mustLack(t, template(",etcd.endpoints={https://etcd:2379}").Exits(t, command.ExitOK, "https://etcd:2379"),
+		"endpoints_from")
+}
+
+func TestChartLeavesADeadNode(t *testing.T) {
+	const soon, bucket = "tolerationSeconds: 10", "kubeadm=true,store.s3.bucket=b"
+	r := rehearse(t, chartSource, bucket).Exits(t, command.ExitOK, "priorityClassName: system-cluster-critical")
+	if n := strings.Count(r.Stdout, soon); n != 2 {
+		t.Errorf("%d short tolerations, want those of the service for not-ready and unreachable:\n%s", n, r.Stdout)
+	}
+	mustLack(t, rehearse(t, chartSource, "storeClaim=store"), soon)
+	mustLack(t, rehearse(t, chartSource, bucket+",spoolClaim=spool"), soon)
+	mustLack(t, rehearse(t, chartSource, "store.s3.bucket=b"), "priorityClassName")
+}
+
+func TestChartWorksWithoutThePodNetwork(t *testing.T) {
+	const bucket = "store.s3.bucket=b,"
+	mustLack(t, rehearse(t, chartSource, bucket), "hostNetwork")
+	mustLack(t, rehearse(t, chartSource, bucket+"kubeadm=true,hostNetwork=true").
+		Exits(t, command.ExitOK, "hostNetwork: true", "containerPort: 9379"), "dnsPolicy")
+	rehearse(t, chartSource, bucket+"dnsPolicy=Default").Exits(t, command.ExitOK, "dnsPolicy: Default")
+	rehearse(t, chartSource, bucket+"statefulSet=etcd,hostNetwork=true").
+		Exits(t, command.ExitOK, "dnsPolicy: ClusterFirstWithHostNet")
+	runHelm(t, "show", "chart", chartSource).Exits(t, command.ExitOK, "appVersion:")
+}
+
 func TestChartRejectsMistakes(t *testing.T) {
 	for values, want := range map[string]string{
 		"store.s3.bucket=b,store.s3.pathStyle=true":   "pathStyle",

@@ -8,7 +8,7 @@ commonLabels: {}
 image: # `make image` builds it. A whole name works too, as in image: registry.example/requorum:1
   registry: ""
   repository: requorum
-  tag: latest
+  tag: ""    # default: the appVersion of the chart
   digest: "" # instead of the tag
   pullPolicy: IfNotPresent
 imagePullSecrets: [] # such as [{name: registry}]; the helper pods of a restore use them, too
@@ -22,7 +22,7 @@ hostPaths: []   # with kubeadm: directories outside of /etc/kubernetes that have
 clusterDomain: cluster.local
 
 etcd:
-  endpoints: []  # default: the pods of the StatefulSet, or the nodes of the control plane
+  endpoints: []  # default: the pods of the StatefulSet, or with kubeadm the member on the pod's node, and its peers
   flags: []      # of etcd, that the template of the StatefulSet does not show
   tlsSecret: ""  # with etcd's CA, and the certificate of a client
   tlsKeys: {ca: ca.crt, cert: tls.crt, key: tls.key} # their names in it
@@ -75,10 +75,12 @@ serviceAccount:
 podLabels: {} # such as azure.workload.identity/use: "true"
 podAnnotations: {}
 nodeSelector: {}
-tolerations: []
+tolerations: [] # without a claim, the service leaves a dead node after 10 s, unless these say otherwise
 # A podAntiAffinity must select app.kubernetes.io/component: serve.
 affinity: {} # pods beside the service get no podAntiAffinity, and follow it to its storeClaim
-priorityClassName: ""
+priorityClassName: "" # default for the service with kubeadm: system-cluster-critical
+hostNetwork: false    # with true, backups need no pod network; port 9379 of the node must be free
+dnsPolicy: ""         # Default uses the node's DNS; hostNetwork implies that, unless statefulSet is set
 podSecurityContext: {}
 securityContext: {}
 extraVolumes: []

@@ -19,15 +19,9 @@
       {{- $all = append $all (printf "%s://%s.%s.%s.svc.%s:2379" $scheme $pod $set.spec.serviceName $.Release.Namespace ($.Values.clusterDomain | default "cluster.local")) }}
     {{- end }}
   {{- end }}
-{{- else if and (not $all) .Values.kubeadm }}
-  {{- range (lookup "v1" "Pod" "kube-system" "").items }}
-    {{- with dig "annotations" "kubeadm.kubernetes.io/etcd.advertise-client-urls" "" .metadata }}
-      {{- $all = append $all (first (splitList "," .)) }}
-    {{- end }}
-  {{- end }}
 {{- end }}
 {{- if not $all }}
-  {{- fail "no etcd was found: set statefulSet to one in the namespace of the release, or kubeadm; helm template, Argo CD and an etcd without pods also need etcd.endpoints" }}
+  {{- fail "no etcd was found: set statefulSet to one in the namespace of the release, or kubeadm; with statefulSet, helm template and Argo CD also need etcd.endpoints" }}
 {{- end }}
 {{- toJson $all }}
 {{- end }}

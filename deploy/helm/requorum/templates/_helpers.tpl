@@ -17,7 +17,7 @@ the values that were added since.
 {{- define "requorum.image" -}}
 {{- $image := dict "name" .Values.image "pullPolicy" "IfNotPresent" }}
 {{- with and (kindIs "map" .Values.image) .Values.image }}
-  {{- $version := ternary (print ":" (.tag | default "latest" | toJson | trimAll `"`)) (print "@" .digest) (empty .digest) }}
+  {{- $version := ternary (print ":" (.tag | default $.Chart.AppVersion | toJson | trimAll `"`)) (print "@" .digest) (empty .digest) }}
   {{- $_ := set $image "name" (print (list (.registry | default "" | trimSuffix "/") (required "set image.repository" .repository) | compact | join "/") $version) }}
   {{- with .pullPolicy }}{{ $_ := set $image "pullPolicy" . }}{{ end }}
 {{- end }}

@@ -19,6 +19,12 @@ enableServiceLinks: false
 {{- with .Values.imagePullSecrets }}
 imagePullSecrets: {{ toJson . }}
 {{- end }}
+{{- if .Values.hostNetwork }}
+hostNetwork: true
+{{- end }}
+{{- with .Values.dnsPolicy | default (and .Values.hostNetwork .Values.statefulSet "ClusterFirstWithHostNet") }}
+dnsPolicy: {{ . }}
+{{- end }}
 {{- include "requorum.placement" . }}
 {{- $security := dict "runAsNonRoot" (not .Values.kubeadm) "runAsUser" (ternary 0 65532 .Values.kubeadm) "runAsGroup" 65532 }}
 {{- $_ := merge $security (dict "fsGroup" 65532 "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault")) }}
@@ -69,6 +75,18 @@ awaitsService in the context they require it, because the service may have no no
   {{- $tolerations = append $tolerations (dict "key" "node-role.kubernetes.io/control-plane" "operator" "Exists") }}
 {{- end }}
 
+{{- /*
+Nothing is stored while the service waits on a dead node, which Kubernetes allows for 300 s. A claim cannot leave such a
+node. The first toleration that matches a taint counts, so those of the values come first.
+*/}}
+{{- if and .keepsQueue (not $v.storeClaim) (not $v.spoolClaim) }}
+  {{- range list "not-ready" "unreachable" }}
+    {{- $toleration := dict "key" (print "node.kubernetes.io/" .) "operator" "Exists" "effect" "NoExecute" "tolerationSeconds" 10 }}
+    {{- $tolerations = append $tolerations $toleration }}
+  {{- end }}
+{{- end }}
+{{- $priority := $v.priorityClassName | default (and .keepsQueue $v.kubeadm "system-cluster-critical") }}
+
 {{- $affinity := deepCopy ($v.affinity | default dict) }}
 {{- if and $v.storeClaim (not .keepsQueue) (not $v.cronJob) }}
   {{- $service := dict "matchLabels" (include "requorum.labels" (list . "serve") | fromYaml) }}
@@ -83,7 +101,7 @@ awaitsService in the context they require it, because the service may have no no
 {{- /* A rule that keeps the replicas apart could leave no node for a further pod. */}}
 {{- if not (or .keepsQueue $v.cronJob) }}{{ $_ := unset $affinity "podAntiAffinity" }}{{ end }}
 
-{{- range $key, $value := dict "nodeSelector" $nodes "tolerations" $tolerations "affinity" $affinity "priorityClassName" $v.priorityClassName }}
+{{- range $key, $value := dict "nodeSelector" $nodes "tolerations" $tolerations "affinity" $affinity "priorityClassName" $priority }}
   {{- if $value }}{{ dict $key $value | toYaml | nindent 0 }}{{ end }}
 {{- end }}
 {{- end }}

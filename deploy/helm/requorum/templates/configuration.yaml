@@ -11,7 +11,11 @@
   {{- fail "signingSecret needs signers: the public key that `requorum keygen --signing` has printed" }}
 {{- end }}
 
-{{- $connection := dict "endpoints" (include "requorum.endpoints" . | fromJsonArray) }}
+{{- /* Nodes come and go, so each pod reads the address of the member on its own node. */}}
+{{- $connection := dict "endpoints_from" "/etc/kubernetes/manifests/etcd.yaml" }}
+{{- if or $v.etcd.endpoints (not $v.kubeadm) }}
+  {{- $connection = dict "endpoints" (include "requorum.endpoints" . | fromJsonArray) }}
+{{- end }}
 {{- if $v.etcd.tlsSecret }}
   {{- $_ := set $connection "tls" dict }}
   {{- range $what, $key := merge (dict) ($v.etcd.tlsKeys | default dict) (dict "ca" "ca.crt" "cert" "tls.crt" "key" "tls.key") }}

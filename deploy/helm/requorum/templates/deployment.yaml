@@ -26,6 +26,9 @@ spec:
         - name: serve
           args: [-c, /etc/requorum/requorum.yaml, serve, --log-format, json]
           {{- include "requorum.container" . | nindent 10 }}
+{{- if and .Values.hostNetwork (not (include "requorum.listens" .)) }}
+          ports: [{name: loopback, containerPort: 9379}] # so that no two pods need this port of one node
+{{- end }}
 {{- if include "requorum.listens" . }}
           ports: [{name: https, containerPort: 9379}]
           startupProbe: {httpGet: {path: /readyz, port: https, scheme: HTTPS}, periodSeconds: 2, failureThreshold: 30}
