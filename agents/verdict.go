@@ -30,6 +30,9 @@ type Verdict struct {
 	Checks  []Check `json:"checks"`
 	// Unfinished describes work for this agent that the next call of the restore must complete, or "".
 	Unfinished string `json:"unfinished,omitempty"`
+	// Degraded describes what is missing if the verdict is not OK, nothing was restored, and the programs were last seen
+	// to serve their clients all the same. Otherwise it is "".
+	Degraded string `json:"degraded,omitempty"`
 	// Offer has the flags with which the next call can complete the work, if waiting cannot. Otherwise it is nil.
 	Offer *message.Offer `json:"choices,omitempty"`
 	// Next is what the operator should do, also after a verdict that is OK, with a command to paste. It is "" if the

@@ -77,9 +77,11 @@ func (t Target) verifyAgents(ctx context.Context, r *Result, configured []agents
 		}
 		if v.Verdict == agents.DataLossSuspected { // nothing is more urgent: the only copy may be rewound
 			r.Problems = slices.Insert(r.Problems, 0, f)
-		} else {
-			r.add(f)
+			continue
 		}
+		problems, excused := r.round.excuse([]message.Finding{f})
+		r.add(problems...)
+		r.addExcused(excused)
 	}
 }
 
@@ -95,10 +97,16 @@ func (res *Result) addReports(reports []agents.Report) {
 	}
 }
 
-// describeFailed returns the problem of a verdict that is not OK.
+// describeFailed returns the problem of a verdict that is not OK. Nothing was restored, so no program is "back".
 func describeFailed(v agents.Verdict) message.Finding {
+	if v.Verdict == agents.NotBack {
+		v.Verdict = "not healthy"
+	}
 	f := NewFinding(message.Critical, ProblemAgents, DescribeVerdict(v),
 		cmp.Or(v.Next, "read the logs of these clients; etcd may be healthy without them")).About(v.Name)
+	if v.Degraded != "" {
+		f.Severity, f.What, f.IsTolerated = message.Warning, v.Name+": "+v.Degraded, true
+	}
 	f.Irreversible = v.Verdict == agents.DataLossSuspected
 	return f
 }

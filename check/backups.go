@@ -16,18 +16,17 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// checkBackups adds to c what the stores contain, and whether it belongs to the cluster that answers.
-func (t Target) checkBackups(ctx context.Context, r *Result) {
-	repo, err := t.load(ctx, r)
+// checkBackups adds to r what the stores contain, and whether it belongs to the cluster that answers. It returns why a
+// restore would refuse now.
+func (t Target) checkBackups(ctx context.Context, r *Result) (refusals []message.Finding) {
+	finder, err := t.openFinder(ctx, r)
 	if err != nil {
 		r.Unread, r.Facts.Stores.Unseen = true, []string{"the stores cannot be opened"}
 		r.add(findingOfError(message.UnknownSeverity, ProblemStores, "backups", err))
-		return
+		return nil
 	}
-
-	finder := t.newFinder(Readable(ctx, repo, r.History))
-	defer finder.Close()
-	f, v := t.compareBackups(ctx, repo, finder, r)
+	repo := r.repo
+	f, v := t.examineBackups(ctx, repo, finder, r)
 
 	// Complete what is known of the stores, and compare it with the objectives.
 	restores := t.readRuns(ctx, repo, &f.stored, r)
@@ -40,34 +39,37 @@ func (t Target) checkBackups(ctx context.Context, r *Result) {
 	if !t.repairsOutage(r) {
 		t.readReadiness(ctx, repo, &f.stored, v, r)
 	}
-	var refusals []message.Finding
 	isOwnCluster := v.searchesUnsettled && v.trustsMemberList && finder.Unlisted() == nil
 	if isOwnCluster && f.hasSpool && t.Repair == nil { // the remedy of a repair meets the rules themselves
 		refusals = forecast(ctx, restore.Forecast{Cluster: t.Name, Members: t.Members, Repository: repo, Finder: finder,
 			Restores: restores, Deletions: f.deletions}, f.stored.Readiness)
 	}
 	r.add(f.stored.Judge(r.Cluster, now, t.Objectives)...)
-	r.addRefusals(refusals, now)
+	return refusals
 }
 
-// compareBackups adds to c how the surveyed cluster differs from what the stores have.
+// compareBackups is examineBackups for a result that has a survey, and no round.
 func (t Target) compareBackups(ctx context.Context, repo *repository.Repository, finder *history.Finder,
 	r *Result) (backupFacts, backupVerdict) {
-	// Gather what the stores list, and how the running cluster relates to it.
-	h := finder.History
-	f := backupFacts{stored: Stored{History: *h}, hasSpool: t.Create != nil}
-	r.Facts.Stores, r.Facts.Hold = finder.Summarize(ctx), HoldFact(f.stored.Holds)
+	ob := Observer{target: t, stores: r, round: Round{Survey: r.Survey, Holds: r.History.Holds}}
+	ob.compareWithBackups(ctx)
+	r.round = ob.round
+	r.Facts.Stores, r.Facts.Hold = finder.Summarize(ctx), HoldFact(r.round.Holds)
+	r.Facts.WentBack = WentBackFact(t.Name, r.round.Comparison.Continuity)
+	return t.examineBackups(ctx, repo, finder, r)
+}
+
+// examineBackups adds to r how the cluster of its round differs from what the stores have.
+func (t Target) examineBackups(ctx context.Context, repo *repository.Repository, finder *history.Finder,
+	r *Result) (backupFacts, backupVerdict) {
+	f := backupFacts{stored: Stored{History: *finder.History}, hasSpool: t.Create != nil, fork: r.round.Comparison.Fork}
 	f.running = t.compareWithStores(ctx, r)
-	if f.fork = f.running.history.Fork; f.fork == nil {
-		f.fork = h.Writers(ctx, history.WriterSearch{HasAll: f.running.history.HasAll()}).Fork
-	}
 
 	// Report what does not fit, and run the searches that make sense for this cluster.
 	v := judgeBackups(f)
 	r.addBackupVerdict(f, v)
 	if v.searchesUnsettled {
 		t.findMissed(ctx, repo, finder, f.running.history, r)
-		r.add(JudgeUnsettled(r.Cluster, f.running.history)...)
 	}
 	t.findEmptyStores(ctx, repo, f.stored.Lines, r)
 	if v.searchesDeletion {
@@ -110,6 +112,30 @@ func (r *Result) keepHistory(repo *repository.Repository, h *history.History) {
 	}
 }
 
+// openFinder returns the one finder of a check, in which backups with damaged manifests count as failed.
+func (t Target) openFinder(ctx context.Context, r *Result) (*history.Finder, error) {
+	repo, err := t.load(ctx, r)
+	if err == nil && r.finder == nil {
+		r.finder = t.newFinder(Readable(ctx, repo, r.History))
+	}
+	return r.finder, err
+}
+
+func (r *Result) closeFinder() {
+	if r.finder != nil {
+		r.finder.Close()
+		r.finder = nil
+	}
+}
+
+// listRecords returns the one listing of records of a check. The stores must be loaded.
+func (r *Result) listRecords(ctx context.Context) repository.RecordList {
+	if r.records == nil {
+		r.records = new(r.History.Records(ctx, time.Time{}))
+	}
+	return *r.records
+}
+
 // newFinder returns a finder that can download captured changes. The caller closes it.
 func (t Target) newFinder(h *history.History) *history.Finder {
 	return &history.Finder{History: h, Now: time.Now(), Create: t.Create, Progress: progress.Discard{}}
@@ -119,14 +145,12 @@ func (t Target) newFinder(h *history.History) *history.Finder {
 func (t Target) compareWithStores(ctx context.Context, r *Result) runningFacts {
 	running := runningFacts{serves: r.Serving == decide.QuorumYes, clusterIDs: len(r.Survey.ClusterIDs)}
 
-	// One member can show whose cluster it is, but only a quorum has the present data.
+	// One member can show whose cluster it is.
 	hasAnswer := slices.ContainsFunc(r.Members, func(m Member) bool { return m.Error == "" })
 	if hasAnswer {
 		running.mismatches = t.CompareRunning(ctx, r.History)
 	}
-	if running.serves {
-		running.history = t.Relate(ctx, r.History, r.Survey.Statuses)
-	}
+	running.history = r.round.Comparison.Continuity
 	return running
 }
 
@@ -134,9 +158,6 @@ func (t Target) compareWithStores(ctx context.Context, r *Result) runningFacts {
 func (r *Result) addBackupVerdict(f backupFacts, v backupVerdict) {
 	r.Unread = v.mayHideBackups
 
-	if f.fork != nil {
-		r.add(DescribeFork(r.Cluster, f.fork))
-	}
 	r.IsUnrelated = history.FindMismatch(f.running.mismatches, history.MismatchMoved) != nil
 	for _, m := range v.mixedUp {
 		r.add(NewFinding(message.Critical, ProblemMixed, m.What, m.Advice(r.Cluster)))
@@ -146,7 +167,6 @@ func (r *Result) addBackupVerdict(f backupFacts, v backupVerdict) {
 	}
 
 	if f.running.serves {
-		r.Facts.WentBack = WentBackFact(r.Cluster, f.running.history)
 		r.Facts.Stores.Unproven = describeUncompared(f.running.history, r.Facts.Stores)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/etcd"
@@ -12,23 +13,37 @@ import (
 
 // This file joins what the endpoints, the hosts and the stores have shown into the facts of the diagnosis.
 
-// diagnose completes the facts, and adds the problems of etcd before all others.
-func (t Target) diagnose(ctx context.Context, r *Result) {
-	if r.Facts.WentBack != nil && r.Survey.Hosts.Hosts.Access == diagnosis.NotAsked {
-		t.surveyHosts(ctx, r, nil) // they can show that a restore is the wrong remedy
+// judgeRound completes the facts of the round, and adds its problems before all others. refusals are those of a
+// forecast.
+func (t Target) judgeRound(ctx context.Context, r *Result, refusals []message.Finding) {
+	isSurveyed := len(r.Survey.Members) > 0
+	if isSurveyed {
+		t.addFreeSpace(ctx, r)
+		t.compareWithQueue(ctx, r)
 	}
-	r.Survey.AddTo(&r.Facts)
-	r.Facts.IsRepairedOnNode = t.IsRepairedOnNode
-	t.addFreeSpace(ctx, r)
-	t.compareWithQueue(ctx, r)
-	if t.Repair != nil {
+	if isSurveyed && t.Repair != nil {
 		t.Repair(&r.Facts)
 	}
-	r.Diagnosis = diagnosis.Find(r.Facts)
-	r.Serving = r.Diagnosis.Quorum
-	ofEtcd := slices.Concat(JudgeHistory(r.Diagnosis), Judge(r.Diagnosis, r.Survey, t.Thresholds))
+
+	r.round.Facts = r.Facts
+	j := r.round.Judge(t.Thresholds)
+	if r.Diagnosis = j.Diagnosis; isSurveyed {
+		r.Serving = j.Diagnosis.Quorum
+	}
+	r.Problems = slices.Insert(r.Problems, 0, j.Unsettled...)
+	r.addRefusals(refusals, time.Now())
+
+	ofEtcd := slices.Concat(j.Proven, j.Observed)
 	slices.SortStableFunc(ofEtcd, func(a, b message.Finding) int { return cmp.Compare(rank(a), rank(b)) })
 	r.Problems = slices.Insert(r.Problems, 0, ofEtcd...)
+	r.addExcused(j.Excused)
+}
+
+// addExcused adds notes for the findings that maintenance explains.
+func (r *Result) addExcused(excused []message.Finding) {
+	for _, f := range excused {
+		r.Notes = append(r.Notes, "in maintenance: "+f.What)
+	}
 }
 
 // compareWithQueue reports a cluster that lacks queued changes. It asks the members again first, because clients have
@@ -53,10 +68,13 @@ func (t Target) compareWithQueue(ctx context.Context, r *Result) {
 	}
 }
 
-// rank puts what is wrong with the cluster as a whole before the members.
+// rank puts what is wrong with the cluster as a whole before the members, and these before the stores.
 func rank(p message.Finding) int {
 	if p.Name == ProblemWentBack || p.Name == ProblemQuorum || p.Name == ProblemAccess && p.Subject == "" {
 		return 0
+	}
+	if p.Name == ProblemTwoWriters {
+		return 2
 	}
 	return 1
 }

@@ -55,6 +55,9 @@ type Target struct {
 
 	Distribution   kube.Distribution // that restores the cluster, or ""
 	HasNoEndpoints bool              // so only the backups are checked
+	HasConfigFile  bool              // and no flags describe the cluster
+	// HasDefaultEndpoint means that no one has named the endpoints, so etcd may run on other machines.
+	HasDefaultEndpoint bool
 
 	IsRepairedOnNode bool // see [decide.OfferNodeRepair]
 	IsStatefulSet    bool // its members are unknown without a login that may restore
@@ -96,24 +99,18 @@ func (t Target) checkOnce(ctx context.Context, wait time.Duration) (_ *Result, h
 	c := &Result{Cluster: t.Name, Serving: decide.QuorumUnknown, Members: []Member{}, Agents: []agents.Verdict{},
 		Problems: Problems{}}
 	c.Facts.Cluster = t.Name
-	serving := !t.HasNoEndpoints && t.checkMembers(ctx, c)
-	t = t.including(c)
+	defer c.closeFinder()
+	serving := t.gatherRound(ctx, c)
+	t = t.including(c.Survey)
 	if serving && t.Repair == nil && t.HasV2Keys(ctx) {
 		c.add(NewFinding(message.Warning, ProblemNotReady, V2Problem, V2Advice))
 	}
-	t.checkBackups(ctx, c)
-	if len(c.Survey.Members) > 0 {
-		t.diagnose(ctx, c)
-	} else if len(c.Facts.Members) > 0 { // the login is unusable
-		c.Diagnosis = diagnosis.Find(c.Facts)
-	}
+	t.judgeRound(ctx, c, t.checkBackups(ctx, c))
 	t.checkSpool(c)
 	t.checkService(ctx, c)
 	begun := time.Now()
 	switch {
-	case t.HasNoEndpoints:
-		c.addUnseen("etcd itself", ", because the configuration has no endpoints")
-	case wait <= 0 || t.Agents == nil:
+	case wait <= 0 || t.Agents == nil || t.HasNoEndpoints:
 	case serving:
 		t.previewAgents(c)
 		t.checkAgents(ctx, c, wait)

@@ -107,7 +107,8 @@ func TargetOf(c *cluster.Cluster) Target {
 	target.Command, target.MembersDigest = c.AdviceProgram(), c.Settings.MembersDigest()
 	target.Distribution, target.HasNoEndpoints = c.Settings.Distribution, c.Settings.IsOutOfReach()
 	target.IsRepairedOnNode, target.IsStatefulSet = cluster.IsRepairedOnNode(c.Settings), c.Settings.StatefulSet != nil
-	target.CheckRoom = c.Spool().CheckRoom
+	target.CheckRoom, target.HasDefaultEndpoint = c.Spool().CheckRoom, c.HasDefaultEndpoint
+	target.HasConfigFile = !c.IsByFlags()
 	target.SwitchedOff, target.HasOneService = c.Config.SwitchedOff(c.Settings), c.Config.Election == nil && !c.IsByFlags()
 	for _, f := range c.Config.AwaitedFiles {
 		target.AwaitedFiles = append(target.AwaitedFiles, f.Path)

@@ -1,10 +1,9 @@
 // Package check observes the members, backups and agents of a cluster, and reports their problems. It owns every
 // problem and threshold that requorum check, the API and the alerts of serve show.
 //
-// [Cluster] is the whole check. [Judge] compares a [diagnosis.Survey] with thresholds and returns problems. A [Tracker]
-// does the same for a series of surveys: it also finds what only time shows, such as a leader that often changes, and
-// it raises and drops a problem only if several surveys agree. [Stored] judges the backups. The last three use neither
-// a connection nor a clock.
+// [Observer.Gather] gathers the facts of a [Round], and [Round.Judge] returns its problems. [Cluster], the whole check,
+// does that once, and also searches the stores and watches the agents. serve does it for a series of rounds, to which a
+// [Tracker] adds time. [Stored] judges the backups. What judges uses neither a connection nor a clock.
 //
 // A value that could not be measured is unknown. It causes no problem, and does not count as zero.
 //

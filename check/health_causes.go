@@ -42,7 +42,7 @@ func finishRun(run catalog.Hold) message.Choice {
 }
 
 // JudgeHistory returns the problems that stored data shows: that the cluster went back, has lost many keys, or lacks
-// writes that a restore did not see. Unlike those of [Judge], they need no second observation.
+// writes that a restore did not see. They need no second observation.
 func JudgeHistory(d diagnosis.Diagnosis) (problems []message.Finding) {
 	f := d.Facts
 	if back := f.DescribeGoneBack(); back != nil {

@@ -66,8 +66,8 @@ func TestServing(t *testing.T) {
 		advice   string
 	}{
 		{[]string{serves, serves, serves}, decide.QuorumYes, "", "", ""},
-		{[]string{serves, serves, "stopped"}, decide.QuorumYes, message.Critical, noMargin, readDisks},
-		{[]string{serves, serves, "destroyed"}, decide.QuorumYes, message.Critical, noMargin, readDisks},
+		{[]string{serves, serves, "stopped"}, decide.QuorumYes, message.Warning, noMargin, readDisks},
+		{[]string{serves, serves, "destroyed"}, decide.QuorumYes, message.Warning, noMargin, readDisks},
 		{[]string{serves, serves, "untrusted"}, decide.QuorumYes, message.UnknownSeverity, "whether more may fail is unknown",
 			"requorum config check"},
 		{[]string{"locked", "locked", "locked"}, decide.QuorumYes, message.UnknownSeverity, "no member lets requorum in",

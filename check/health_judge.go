@@ -14,14 +14,9 @@ import (
 // slack is the share of its threshold below which a value must fall to end a problem.
 const slack = 0.9
 
-// Judge returns the problems that a single survey shows. Their causes and their advice are those of its diagnosis.
-func Judge(d diagnosis.Diagnosis, o diagnosis.Survey, t Thresholds) []message.Finding {
-	return judge(d, o, t, func(message.Code, string) message.Severity { return "" })
-}
-
-// judge returns the problems of an observation. raised returns the severity that a problem already has, so that a value
-// near its threshold does not raise and end it again and again.
-func judge(d diagnosis.Diagnosis, o diagnosis.Survey, t Thresholds,
+// judgeMembers returns the problems that a survey shows, with the causes and the advice of its diagnosis. raised
+// returns the severity that a problem already has, so that a value near its threshold does not come and go.
+func judgeMembers(d diagnosis.Diagnosis, o diagnosis.Survey, t Thresholds,
 	raised func(name message.Code, subject string) message.Severity) []message.Finding {
 	j := &judgement{name: d.Facts.Cluster, Survey: o, thresholds: t, raised: raised, d: d,
 		hasAskedHosts: d.Facts.Hosts.Access == diagnosis.HostsAsked}

@@ -28,7 +28,7 @@ func TestObserve(t *testing.T) {
 	defer c.Close()
 	names := func(o diagnosis.Survey) string {
 		var all []string
-		for _, p := range check.Judge(diagnosis.Find(o.Facts("dcs")), o, check.Thresholds{Margin: 1, ClockSkew: time.Minute,
+		for _, p := range judge(o, check.Thresholds{Margin: 1, ClockSkew: time.Minute,
 			CertificateWarning: time.Hour}) {
 			all = append(all, string(p.Severity)+" "+string(p.Name))
 		}
@@ -73,7 +73,7 @@ func TestObserve(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if worst := check.WorstSeverity(check.Judge(diagnosis.Find(hidden.Facts("dcs")), hidden,
+	if worst := check.WorstSeverity(judge(hidden,
 		check.Thresholds{})); hidden.Serving() != decide.QuorumUnknown || worst != message.UnknownSeverity {
 		t.Errorf("with an untrusted certificate the cluster serves: %q, and is %q", hidden.Serving(), worst)
 	}
@@ -84,13 +84,13 @@ func TestObserve(t *testing.T) {
 	eventually("with one member down and an alarm", func(o diagnosis.Survey) bool {
 		margin, _ := o.Margin()
 		return o.Voters == 3 && o.Healthy == 2 && margin == 0 && o.Leader != "" && names(o) == "warning member_down, "+
-			"critical quorum, critical no_space"
+			"warning quorum, critical no_space"
 	})
 	last := servers.Followers(t)[0]
 	last.Kill(t)
 	eventually("with two members down", func(o diagnosis.Survey) bool {
 		var lost string
-		for _, p := range check.Judge(diagnosis.Find(o.Facts("dcs")), o, check.Thresholds{}) {
+		for _, p := range judge(o, check.Thresholds{}) {
 			if p.Name == check.ProblemQuorum {
 				lost = p.What
 			}
@@ -98,4 +98,8 @@ func TestObserve(t *testing.T) {
 		return o.Serving() == decide.QuorumNo && o.Electing() && strings.HasPrefix(lost,
 			"quorum lost: etcd is stopped on ") && strings.Contains(lost, " and ")
 	})
+}
+
+func judge(o diagnosis.Survey, t check.Thresholds) []message.Finding {
+	return check.Round{Survey: o, Facts: o.Facts("dcs")}.Judge(t).Observed
 }

@@ -64,6 +64,9 @@ func (j *judgement) memberDown(m diagnosis.ObservedMember) message.Finding {
 			p.Severity = message.Critical
 		}
 	}
+	if j.d.Facts.LacksWritesOf(m.Name) { // more than redundancy is lost
+		p.Severity = message.Critical
+	}
 	if len(causes) > 0 && (j.hasAskedHosts || p.Advice == "") {
 		p = causes[0].Advise(p)
 	}
@@ -143,8 +146,9 @@ func (j *judgement) margin() {
 		what := fmt.Sprintf("%s%d more may fail%s", found, margin, until)
 		j.quorumProblem(0, j.causeOfMissing().Advise(NewFinding(message.Warning, ProblemQuorum, what, "")))
 	default:
-		what := found + "no more may fail" + until
-		j.quorumProblem(0, j.causeOfMissing().Advise(NewFinding(message.Critical, ProblemQuorum, what, "")))
+		f := NewFinding(message.Warning, ProblemQuorum, found+"no more may fail"+until, "")
+		f.Escalates = true
+		j.quorumProblem(0, j.causeOfMissing().Advise(f))
 	}
 }
 

@@ -50,12 +50,14 @@ func down(members ...int) func(o *diagnosis.Survey) {
 }
 
 func judged(o diagnosis.Survey, t Thresholds) []message.Finding {
-	return Judge(diagnosis.Find(o.Facts("dcs")), o, t)
+	return roundOf(o).Judge(t).Observed
 }
 
 func track(k *Tracker, o diagnosis.Survey) []message.Finding {
-	return k.Add(o, diagnosis.Find(o.Facts("dcs")))
+	return k.Add(roundOf(o))
 }
+
+func roundOf(o diagnosis.Survey) Round { return Round{Survey: o, Facts: o.Facts("dcs")} }
 
 // said writes problems as "severity name subject".
 func said(problems []message.Finding) string {
@@ -78,9 +80,9 @@ func TestJudge(t *testing.T) {
 		text string // somewhere in what is said
 	}{
 		{"all is well", three(nil), "", ""},
-		{"one of three down", three(down(2)), "warning member_down http://3, critical quorum", "no more may fail"},
+		{"one of three down", three(down(2)), "warning member_down http://3, warning quorum", "no more may fail"},
 		{"two of three down", three(down(1, 2)), "warning member_down http://2, warning member_down http://3, " +
-			"critical quorum", "1 of 3 voting members are healthy: no more may fail"},
+			"warning quorum", "1 of 3 voting members are healthy: no more may fail"},
 		{"all down", three(down(0, 1, 2)), "warning member_down http://1, warning member_down http://2, warning " +
 			"member_down http://3, critical quorum", "quorum lost: etcd is stopped on etcd1, etcd2 and etcd3"},
 		{"one member that is well", diagnosis.Survey{Time: start, Voters: 1, Healthy: 1,
@@ -158,7 +160,7 @@ func TestTracker(t *testing.T) {
 		want   string
 	}
 	well := step{nil, ""}
-	oneDown := "warning member_down http://3, critical quorum"
+	oneDown := "warning member_down http://3, warning quorum"
 	for _, tc := range []struct {
 		name  string
 		steps []step
@@ -183,11 +185,6 @@ func TestTracker(t *testing.T) {
 			{leader("a"), ""}, {leader("c"), "warning leader_changes"}}},
 		{"another cluster answers", []step{well, {func(o *diagnosis.Survey) { o.ClusterIDs = []string{"bb"} },
 			"warning rebuilt"}}},
-		{"an older state answers", []step{well, {func(o *diagnosis.Survey) { o.Revision = 50 }, ""},
-			{func(o *diagnosis.Survey) { o.Revision = 51 }, "warning rebuilt"}, {func(o *diagnosis.Survey) { o.Revision = 52 },
-				"warning rebuilt"}}},
-		{"one moment of an older state", []step{well, {func(o *diagnosis.Survey) { o.Revision = 50 }, ""}, well,
-			{func(o *diagnosis.Survey) { o.Revision = 60 }, ""}, well}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			k := NewTracker("dcs", usual)
@@ -221,11 +218,11 @@ func TestTrackerKeepsTheQuorumUpToDate(t *testing.T) {
 		want    string
 	}{
 		{4, ""}, {4, ""}, {4, "warning 4 of 5 voting members are healthy: 1 more may fail"},
-		{3, "critical 3 of 5 voting members are healthy: no more may fail"},
+		{3, "warning 3 of 5 voting members are healthy: no more may fail"},
 		{0, "critical quorum lost: no leader on etcd1, etcd2 and etcd3"},
 		{3, "critical quorum lost: no leader on etcd1, etcd2 and etcd3"},
 		{3, "critical quorum lost: no leader on etcd1, etcd2 and etcd3"},
-		{3, "critical 3 of 5 voting members are healthy: no more may fail"},
+		{3, "warning 3 of 5 voting members are healthy: no more may fail"},
 	} {
 		problems := track(k, three(func(o *diagnosis.Survey) {
 			o.Voters, o.Healthy = 5, s.healthy
@@ -313,10 +310,11 @@ func TestTrackerKnowsMaintenance(t *testing.T) {
 	patient := usual
 	patient.Reboot = 5 * time.Minute
 	k := NewTracker("dcs", patient)
-	k.Maintain(start.Add(time.Hour))
 	add := func(after time.Duration, o diagnosis.Survey) string {
 		o.Time = start.Add(after)
-		return said(track(k, o))
+		r := roundOf(o)
+		r.Maintenance = start.Add(time.Hour)
+		return said(k.Add(r))
 	}
 	for after := time.Duration(0); after < time.Hour; after += time.Minute {
 		if got := add(after, three(down(2))); got != "" {
@@ -327,7 +325,6 @@ func TestTrackerKnowsMaintenance(t *testing.T) {
 		t.Errorf("when maintenance had ended it raised %q", got)
 	}
 	k = NewTracker("dcs", patient)
-	k.Maintain(start.Add(time.Hour))
 	got := ""
 	for i := range patient.Streak {
 		got = add(time.Duration(i)*time.Minute, members("alone", "stopped", "stopped"))

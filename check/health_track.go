@@ -7,13 +7,17 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/diagnosis"
-	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
 // window is the time for which a Tracker counts events, such as changes of the leader.
 const window = time.Hour
+
+// escalationTime is how long a cluster can be without redundancy, outside of maintenance, before that is critical.
+const escalationTime = time.Hour
+
+// unsettledTime is how long a restored or rebuilt cluster can be without a backup before that is reported.
+const unsettledTime = 15 * time.Minute
 
 // originTimeout is how long a Tracker waits for the stores to show whether a new cluster id is that of a restore.
 const originTimeout = 2 * time.Minute
@@ -31,7 +35,8 @@ var judgedWithoutAnswer = []message.Code{ProblemQuorum, ProblemAccess, ProblemMe
 	ProblemRebuilt,
 	ProblemCertificate}
 
-// A Tracker finds problems in a series of observations. [NewTracker] returns one. It is not safe for concurrent use.
+// A Tracker adds time to [Round.Judge]: it decides when the problems of a series of rounds begin, escalate and end.
+// [NewTracker] returns one. It is not safe for concurrent use.
 type Tracker struct {
 	name       string
 	thresholds Thresholds
@@ -39,6 +44,7 @@ type Tracker struct {
 	order      []problemKey // of known
 
 	leader       string      // the last known
+	ledAt        time.Time   // when a round has last shown it
 	changes      []time.Time // of the leader, within window
 	clusterID    string
 	unknownSince time.Time // since when the origin of another cluster id is unknown, or zero
@@ -47,15 +53,15 @@ type Tracker struct {
 	isNewID      bool      // rebuiltWhat is about the cluster id
 	askedAt      time.Time // when the origin of a cluster id was last asked for
 	isRestored   bool      // a restore has ended all that the tracker knew, or had missed, of the cluster before
-	revision     int64
-	term         uint64
-	below        int // observations in a row below these
+
+	unsettled      []message.Finding // as first found
+	unsettledSince time.Time
 
 	began        time.Time // of the first observation
 	observations int
 	last         time.Time // of the last one
 
-	maintenance time.Time // when it ends; zero: there is none
+	present []message.Finding // see [Tracker.Present]
 }
 
 type problemKey struct {
@@ -69,6 +75,16 @@ type trackedProblem struct {
 	since  time.Time // of the first observation in a row that shows it
 	streak int       // successive observations that contradict raised, without those that may be a reboot
 	better int       // successive observations that show a lower degree than Finding, or other members
+
+	exposedSince time.Time // since when no redundancy is left outside of maintenance, or zero
+}
+
+// alert returns the finding with the severity that it has at a time.
+func (s *trackedProblem) alert(f message.Finding, now time.Time) message.Finding {
+	if f.Escalates && !s.exposedSince.IsZero() && now.Sub(s.exposedSince) >= escalationTime {
+		f.Severity, f.What = message.Critical, f.What+"; this has lasted for an hour"
+	}
+	return f
 }
 
 // NewTracker returns a tracker for a cluster.
@@ -76,10 +92,6 @@ func NewTracker(name string, t Thresholds) *Tracker {
 	t.Streak = max(t.Streak, 1)
 	return &Tracker{name: name, thresholds: t, known: map[problemKey]*trackedProblem{}}
 }
-
-// Maintain announces maintenance until a time. Until then, the tracker does not report single members that are down
-// while the cluster serves. The zero time ends the maintenance.
-func (t *Tracker) Maintain(until time.Time) { t.maintenance = until }
 
 // Replace makes a new cluster id in o no problem if isRestored reports that requorum has given it to the cluster.
 // If that is unknown because of an error, the new id is judged by a later observation, at the latest after
@@ -103,7 +115,7 @@ func (t *Tracker) Replace(o diagnosis.Survey, isRestored func(clusterID string) 
 	t.askedAt = o.Time
 	switch restored, err := isRestored(o.ClusterIDs[0]); {
 	case restored:
-		t.clusterID, t.leader, t.revision, t.term, t.below = "", "", 0, 0, 0
+		t.clusterID, t.leader = "", ""
 		t.changes, t.rebuiltWhat, t.isRestored = nil, "", true
 	case !hasChanged: // the problem stays
 	case err != nil && unknownSince.IsZero():
@@ -133,49 +145,83 @@ func (t *Tracker) Pending() (names []message.Code) {
 	return names
 }
 
-// Add adds an observation with its diagnosis, and returns the open problems, the oldest first. The text of an open
-// problem changes only with its degree, because values change all the time.
-func (t *Tracker) Add(o diagnosis.Survey, d diagnosis.Diagnosis) []message.Finding {
+// Add judges a round, and returns the open problems. The text of an observed problem changes only with its degree,
+// because values change all the time.
+func (t *Tracker) Add(r Round) []message.Finding {
+	o := r.Survey
 	if t.observations++; t.observations == 1 {
 		t.began = o.Time
 	}
+	t.remember(r)
 	t.last = o.Time
-	t.remember(o)
-	found := judge(d, o, t.thresholds, func(name message.Code, of string) message.Severity {
+	j := r.judge(t.thresholds, func(name message.Code, of string) message.Severity {
 		if s := t.known[problemKey{name, of}]; s != nil && s.raised {
 			return s.Severity
 		}
 		return ""
 	})
-	found = append(found, t.past()...)
-	seen := map[problemKey]bool{}
-	for _, p := range found {
-		key := problemKey{p.Name, p.Subject}
-		seen[key] = true
-		t.present(key, p)
+
+	seen := map[problemKey]message.Finding{}
+	for _, p := range slices.Concat(j.Observed, t.past()) {
+		seen[keyOf(p)] = p
+		t.observe(p, false)
 	}
-	answered := o.Answered()
-	var open []message.Finding
+	for _, p := range j.Excused { // one that was raised before has not recovered
+		seen[keyOf(p)] = p
+		t.observe(p, true)
+	}
+
+	open, answered := j.Proven, o.Answered()
+	t.present = nil
 	t.order = slices.DeleteFunc(t.order, func(key problemKey) bool {
-		if !seen[key] && (answered || slices.Contains(judgedWithoutAnswer, key.name)) {
+		now, isSeen := seen[key]
+		if !isSeen && (answered || slices.Contains(judgedWithoutAnswer, key.name)) {
 			t.absent(key)
 		}
 		s := t.known[key]
 		if s != nil && s.raised {
-			open = append(open, s.Finding)
+			open = append(open, s.alert(s.Finding, o.Time))
+		}
+		if isSeen && s.raised {
+			t.present = append(t.present, s.alert(now, o.Time))
 		}
 		return s == nil
 	})
-	return open
+	return append(open, t.trackUnsettled(r, j.Unsettled)...)
 }
 
-func (t *Tracker) present(key problemKey, p message.Finding) {
+// Present returns the open problems that the last round has observed, in the words of that round.
+func (t *Tracker) Present() []message.Finding { return t.present }
+
+// trackUnsettled returns the unsettled findings once a comparison shows that they have lasted.
+func (t *Tracker) trackUnsettled(r Round, found []message.Finding) []message.Finding {
+	if len(found) == 0 || len(t.unsettled) == 0 {
+		t.unsettled, t.unsettledSince = found, r.Comparison.At
+	}
+	if r.Comparison.At.Sub(t.unsettledSince) < unsettledTime {
+		return nil
+	}
+	return t.unsettled
+}
+
+func keyOf(p message.Finding) problemKey { return problemKey{p.Name, p.Subject} }
+
+// observe counts a finding of the last round. An excused one is neither raised nor escalated.
+func (t *Tracker) observe(p message.Finding, isExcused bool) {
+	key := keyOf(p)
 	s := t.known[key]
 	if s == nil {
 		s = &trackedProblem{since: t.last}
 		t.known[key] = s
 		t.order = append(t.order, key)
 	}
+	switch {
+	case isExcused, p.IsTolerated && !p.Escalates:
+		s.exposedSince = time.Time{}
+	case p.Escalates && s.exposedSince.IsZero():
+		s.exposedSince = t.last
+	}
+
 	if s.raised {
 		s.streak, s.Fading = 0, p.IsTolerated && !s.IsTolerated
 		switch change := cmp.Or(p.Severity.Rank()-s.Severity.Rank(), p.Degree-s.Degree); {
@@ -193,8 +239,8 @@ func (t *Tracker) present(key problemKey, p message.Finding) {
 		s.since = t.last
 	}
 	s.Finding = p
-	if p.IsTolerated && t.thresholds.Reboot > 0 {
-		s.raised, s.streak = t.last.Sub(s.since) >= t.thresholds.Reboot && !t.last.Before(t.maintenance), 0
+	if isExcused || p.IsTolerated && t.thresholds.Reboot > 0 {
+		s.raised, s.streak = !isExcused && t.last.Sub(s.since) >= t.thresholds.Reboot, 0
 		return
 	}
 	if s.streak++; s.streak >= t.thresholds.Streak || slices.Contains(sudden, key.name) {
@@ -212,45 +258,33 @@ func (t *Tracker) absent(key problemKey) {
 	}
 }
 
-// remember records changes of the leader, and whether another cluster or an older state answers than before.
-func (tr *Tracker) remember(o diagnosis.Survey) {
+// remember records changes of the leader, and whether another cluster or an older state answers than before. A change
+// since a round in maintenance does not count.
+func (t *Tracker) remember(r Round) {
+	o := r.Survey
 	if o.LeaderID != "" {
-		if tr.leader != "" && tr.leader != o.LeaderID {
-			tr.changes = append(tr.changes, o.Time)
+		if t.leader != "" && t.leader != o.LeaderID && !t.ledAt.Before(r.Maintenance) {
+			t.changes = append(t.changes, o.Time)
 		}
-		tr.leader = o.LeaderID
+		t.leader, t.ledAt = o.LeaderID, o.Time
 	}
-	tr.changes = slices.DeleteFunc(tr.changes, func(t time.Time) bool { return o.Time.Sub(t) >= window })
-	if o.Time.Sub(tr.rebuiltAt) >= window {
-		tr.rebuiltWhat = ""
+	t.changes = slices.DeleteFunc(t.changes, func(at time.Time) bool { return o.Time.Sub(at) >= window })
+	if o.Time.Sub(t.rebuiltAt) >= window {
+		t.rebuiltWhat = ""
 	}
-	if len(o.ClusterIDs) != 1 || !tr.unknownSince.IsZero() {
+	if len(o.ClusterIDs) != 1 || !t.unknownSince.IsZero() {
 		return
 	}
-	id, what := o.ClusterIDs[0], ""
-	now := history.CopyOfSeen(catalog.Seen{ClusterID: id, Revision: o.Revision, RaftTerm: o.RaftTerm})
-	before := history.CopyOfSeen(catalog.Seen{ClusterID: tr.clusterID, Revision: tr.revision, RaftTerm: tr.term})
-	switch r := history.RelateByNumbers(now, before); {
-	case tr.clusterID == "":
-	case r.Kind == history.OtherCluster:
-		what = fmt.Sprintf("the cluster id changed from %s to %s", tr.clusterID, id)
-	case o.Healthy == 0: // a member alone may be behind
-		return
-	case !r.WentBack():
-		tr.below = 0
-	case tr.below == 0: // perhaps the member that was ahead did not answer this time
-		tr.below++
-		return
-	case r.Evidence == history.LowerRevision:
-		what = fmt.Sprintf("the revision has fallen from %d to %d", tr.revision, o.Revision)
-	default:
-		what = fmt.Sprintf("the raft term has fallen from %d to %d", tr.term, o.RaftTerm)
+
+	switch id := o.ClusterIDs[0]; {
+	case t.clusterID != "" && t.clusterID != id:
+		t.rebuiltAt, t.isNewID = o.Time, true
+		t.rebuiltWhat = fmt.Sprintf("the cluster id changed from %s to %s", t.clusterID, id)
+	case r.FellFrom > 0:
+		t.rebuiltAt, t.isNewID = o.Time, false
+		t.rebuiltWhat = fmt.Sprintf("the revision has fallen from %d to %d", r.FellFrom, o.Revision)
 	}
-	if what != "" {
-		tr.rebuiltAt, tr.rebuiltWhat, tr.isNewID = o.Time, what, tr.clusterID != id
-		tr.revision, tr.term, tr.below = 0, 0, 0
-	}
-	tr.clusterID, tr.revision, tr.term = id, max(tr.revision, o.Revision), max(tr.term, o.RaftTerm)
+	t.clusterID = o.ClusterIDs[0]
 }
 
 // past returns the problems that remember found within the last hour.

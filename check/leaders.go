@@ -173,11 +173,11 @@ func (t Target) findRemoval(ctx context.Context, r *Result, key string) (*diagno
 }
 
 // addLeaderless adds the causes that are about scopes. Each replaces the verdict on its scope, unless that verdict
-// names a loss of data, or the command that ends a hold.
+// names a loss of data, or the command that ends a hold which repair does not end.
 func (r *Result) addLeaderless() {
 	for _, cause := range r.Diagnosis.Causes {
 		isUrgent := func(v agents.Verdict) bool {
-			return v.Name == cause.Agent && (v.Verdict == agents.DataLossSuspected || v.Unfinished != "")
+			return v.Name == cause.Agent && (v.Verdict == agents.DataLossSuspected || v.Unfinished != "" && cause.Remedy == nil)
 		}
 		if cause.Agent == "" || slices.ContainsFunc(r.Agents, isUrgent) {
 			continue

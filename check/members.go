@@ -4,43 +4,100 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 
+	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/internal/network"
 	"github.com/requorum/requorum/internal/setting"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
-// checkMembers surveys the cluster. It reports whether any member is healthy.
-func (t Target) checkMembers(ctx context.Context, r *Result) (serving bool) {
-	depth := hostsInOutage
+// gatherRound sets the round of a check. It reports whether any member is healthy.
+func (t Target) gatherRound(ctx context.Context, r *Result) (serving bool) {
+	ob := &Observer{target: t, stores: r, depth: hostsInOutage}
 	if t.Repair != nil {
-		depth = hostsAlways
+		ob.depth = hostsAlways
 	}
-	if err := t.survey(ctx, r, depth); err != nil {
-		r.addUnusableLogin(err)
-		return false
-	}
-	if ctx.Err() != nil {
-		r.Survey = diagnosis.Survey{}
-		return false
+	var unusable error
+	switch {
+	case t.HasNoEndpoints:
+		r.addUnseen("etcd itself", ", because the configuration has no endpoints")
+	case t.isElsewhere(ctx, r):
+		r.addUnseen("etcd itself", ", because its backups are taken on another machine; name it with --endpoints")
+	default:
+		if ob.client, unusable = t.Connect(nil); unusable == nil {
+			defer ob.client.Close()
+		}
 	}
 
-	o := &r.Survey
-	if t.Restorer == nil && !o.Answered() {
-		o.Recall(t.countStoredVoters(ctx, r))
+	round, err := ob.Gather(ctx)
+	if err != nil { // Run returns it
+		return false
 	}
-	r.Members, r.Serving, r.Facts.Kubernetes = append(r.Members, listMembers(*o)...), o.Serving(), t.Kubernetes
+	r.round, r.Survey, r.Facts = round, round.Survey, round.Facts
+	if round.IsInMaintenance() {
+		r.MaintenanceUntil = round.Maintenance.UTC()
+	}
+	if unusable != nil {
+		r.addUnusableLogin(unusable)
+	}
+
+	o := r.Survey
+	if len(o.Members) > 0 {
+		r.Members, r.Serving = append(r.Members, listMembers(o)...), o.Serving()
+	}
 	if n := o.Unaskable(); n > 0 {
 		r.addUnseen(fmt.Sprintf("%d of %d voting members", n, o.Voters), ", which listen only on their own machines")
 	}
 	return o.Healthy > 0
 }
 
+// isElsewhere reports whether no one has named the endpoint, nothing listens there, and the newest backup shows that
+// etcd runs on other machines. Then the closed port is no outage.
+func (t Target) isElsewhere(ctx context.Context, r *Result) bool {
+	if !t.HasDefaultEndpoint || t.Repair != nil {
+		return false
+	}
+	if _, err := t.load(ctx, r); err != nil {
+		return false
+	}
+	manifest, err := r.History.LatestManifest(ctx)
+	if err != nil || mayRunHere(manifest) {
+		return false
+	}
+
+	client, err := t.Connect(nil)
+	if err != nil {
+		return false
+	}
+	defer client.Close()
+	mayListen := func(h etcd.MemberHealth) bool { return etcd.AnswerOf(h.Err) != etcd.AnswerNothingListens }
+	return !slices.ContainsFunc(client.Health(ctx), mayListen)
+}
+
+// mayRunHere reports whether a member of a backup may run on this machine. A loopback URL leads to the machine that has
+// taken the backup.
+func mayRunHere(m catalog.Manifest) bool {
+	isHere := func(raw string) bool {
+		u, err := url.Parse(raw)
+		if err != nil || network.IsLoopbackURL(raw) || network.IsUnspecifiedURL(raw) {
+			return false
+		}
+		return network.IsThisMachine(u.Hostname())
+	}
+	host := cluster.Hostname()
+	return m.Host == "" || m.Host == host || slices.ContainsFunc(m.Members, func(member catalog.Member) bool {
+		return member.Name == host || slices.ContainsFunc(slices.Concat(member.ClientURLs, member.PeerURLs), isHere)
+	})
+}
+
 // hasLostMember reports whether a member that the check has found healthy no longer is.
 func (t Target) hasLostMember(ctx context.Context, r *Result) bool {
-	client, err := t.including(r).Connect(nil)
+	client, err := t.including(r.Survey).Connect(nil)
 	if err != nil {
 		return true
 	}
@@ -53,13 +110,13 @@ func (t Target) hasLostMember(ctx context.Context, r *Result) bool {
 	return slices.ContainsFunc(client.Only(healthy).Health(ctx), hasFailed) && ctx.Err() == nil
 }
 
-// including returns a target whose clients also reach the members that the check has discovered.
-func (t Target) including(r *Result) Target {
+// including returns a target whose clients also reach the members that a survey has discovered.
+func (t Target) including(o diagnosis.Survey) Target {
 	connect := t.Connect
 	t.Connect = func(endpoints []string) (*etcd.Client, error) {
 		client, err := connect(endpoints)
 		if err == nil && endpoints == nil {
-			client.Include(r.Survey.Statuses)
+			client.Include(o.Statuses)
 		}
 		return client, err
 	}
@@ -89,19 +146,4 @@ func (r *Result) addUnusableLogin(err error) {
 	failure.What, failure.Advice = expired.What, "renew it"
 	cause := diagnosis.Find(r.Facts).Causes[0]
 	r.add(NewFinding(message.Critical, ProblemCertificate, cause.What, "").Offering(cause.Choices()...))
-}
-
-// countStoredVoters returns the number of voters in the newest backup, or 0 if that cannot be read. Those without an
-// endpoint may still serve.
-func (t Target) countStoredVoters(ctx context.Context, r *Result) (voters int) {
-	if _, err := t.load(ctx, r); err != nil {
-		return 0
-	}
-	manifest, _ := r.History.LatestManifest(ctx) // checkBackups reports what cannot be read
-	for _, m := range manifest.Members {
-		if !m.Learner {
-			voters++
-		}
-	}
-	return voters
 }

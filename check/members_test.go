@@ -20,7 +20,7 @@ func TestDescribeMembers(t *testing.T) {
 		"3 of 3 members healthy, and 1 learner":                   withLearner(three(nil), true),
 		"2 of 3 members healthy, and 1 learner without an answer": withLearner(three(down(2)), false),
 
-		"no member was asked":         {},
+		"etcd was not asked":          {},
 		"health of 3 members unknown": members("hung", "hung", "hung"),
 	} {
 		c := Result{Survey: o, Serving: o.Serving()}

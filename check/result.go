@@ -29,8 +29,10 @@ type Result struct {
 	Readiness *diagnosis.Readiness `json:"readiness,omitempty"`
 	// Unseen is what could not be examined, and why; or "".
 	Unseen string `json:"unseen,omitempty"`
-	// UnseenParts is Unseen without the reasons.
-	UnseenParts []string `json:"-"`
+	// NeverSeen is what no check from this machine examines, and why; or "".
+	NeverSeen string `json:"-"`
+	// MaintenanceUntil is when announced maintenance ends, or zero without any.
+	MaintenanceUntil time.Time `json:"maintenance_until,omitzero"`
 	// First is a step that cannot wait, or "".
 	First string `json:"first,omitempty"`
 	// Notes are worth knowing, and are no problems.
@@ -47,8 +49,11 @@ type Result struct {
 	// IsUnrelated reports that the cluster at the endpoints shares no member and no address with its backups.
 	IsUnrelated bool `json:"-"`
 
-	repo *repository.Repository // of History
-	gone [][]string             // see findGoneMachines
+	round   Round
+	repo    *repository.Repository // of History
+	finder  *history.Finder        // see openFinder
+	records *repository.RecordList // see listRecords
+	gone    [][]string             // see findGoneMachines
 
 	isSearchCut bool // the search for deleted keys or missed writes has failed, and can succeed later
 }
@@ -126,7 +131,7 @@ func (r *Result) Worst() message.Severity { return WorstSeverity(r.Problems) }
 // members that listen only on their own machines.
 func (r *Result) DescribeMembers() string {
 	if len(r.Survey.Members) == 0 {
-		return "no member was asked"
+		return "etcd was not asked"
 	}
 	voters, learners, unanswered := r.Survey.Voters-r.Survey.Unaskable(), 0, 0
 	for _, m := range r.Survey.Distinct() {
@@ -154,13 +159,13 @@ func (r *Result) HasAllStored() bool {
 	return r.Capture != nil && r.Survey.Answered() && !r.Capture.StoredUntil.Before(r.Survey.Time)
 }
 
-// Critical returns the problems with which etcd itself is not healthy, or may not be. Those of its backups and agents
-// do not count.
+// Critical returns the problems with which etcd itself is not healthy, may not be, or has no redundancy. Those of its
+// backups and agents do not count.
 func (r *Result) Critical() (problems []message.Finding) {
 	for _, p := range r.Problems {
 		isOfStores := slices.Contains([]message.Code{ProblemRPO, ProblemStores, ProblemTampered, ProblemCapture,
 			ProblemAgents, ProblemNotReady, ProblemTwoWriters}, p.Name)
-		if p.Name == ProblemAccess || p.Severity == message.Critical && !isOfStores {
+		if p.Name == ProblemAccess || p.Escalates || p.Severity == message.Critical && !isOfStores {
 			problems = append(problems, p)
 		}
 	}

@@ -23,7 +23,7 @@ func TestAdviceNamesTheConfiguration(t *testing.T) {
 		var c Result
 		stopped := diagnosis.Facts{Cluster: "dcs", Members: []diagnosis.Member{{Name: "m1", Answer: diagnosis.Closed}},
 			Hold: HoldFact([]catalog.Hold{hold})}
-		c.add(Judge(diagnosis.Find(stopped), diagnosis.Survey{Voters: 1}, Thresholds{})...)
+		c.add(Round{Survey: members("stopped"), Facts: stopped}.Judge(Thresholds{}).Observed...)
 		c.add(Stored{Holds: []catalog.Hold{hold}}.Judge("dcs", time.Now(), Objectives{})...)
 		c.finish("/opt/requorum -c a.yaml")
 		advice := map[message.Code]string{}

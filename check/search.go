@@ -48,7 +48,7 @@ func (t Target) Search(ctx context.Context, repo *repository.Repository, compare
 	c.Facts.Kubernetes, c.Facts.Missed, t.Settles = t.Kubernetes, compared, true
 	finder := t.newFinder(Readable(ctx, repo, c.History))
 	defer finder.Close()
-	f, v := t.including(c).compareBackups(ctx, repo, finder, c)
+	f, v := t.including(c.Survey).compareBackups(ctx, repo, finder, c)
 	c.add(JudgeHistory(diagnosis.Find(c.Facts))...)
 
 	_, hasBackup := finder.Latest()

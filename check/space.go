@@ -13,7 +13,7 @@ import (
 )
 
 // addFreeSpace adds the free space of the members on this machine, unless the hosts were asked. etcd does not report
-// it, and a healthy cluster needs no login, so that of the others is named as unseen.
+// it, and a healthy cluster needs no login, so that of the others is left to readiness.
 func (t Target) addFreeSpace(ctx context.Context, res *Result) {
 	if res.Facts.Hosts.Access == diagnosis.HostsAsked || t.Repair != nil {
 		return
@@ -41,7 +41,7 @@ func (t Target) addFreeSpace(ctx context.Context, res *Result) {
 	if len(unseen) == 0 {
 		return
 	}
-	next := "that needs a configuration file"
+	next := "that needs the setting members"
 	switch {
 	case t.Distribution != "":
 		next = string(t.Distribution) + " manages the machines"
@@ -56,7 +56,7 @@ func (t Target) addFreeSpace(ctx context.Context, res *Result) {
 	if len(res.Facts.Members) == 1 { // its name is often "default", like that of a cluster
 		where = "etcd's machine"
 	}
-	res.addUnseen("the free disk space of "+where, " ("+next+")")
+	res.NeverSeen = "the present free disk space of " + where + " (" + next + ")"
 }
 
 // readFreeSpace returns this machine with the fullest of some directories. Free is nil if none can be read.
@@ -75,7 +75,6 @@ func readFreeSpace(dirs ...string) (m decide.Machine) {
 
 // addUnseen adds what was not examined. why continues that phrase, and begins with its punctuation.
 func (r *Result) addUnseen(what, why string) {
-	r.UnseenParts = append(r.UnseenParts, what)
 	r.Unseen = strings.TrimPrefix(r.Unseen+"; "+what+why, "; ")
 }
 

@@ -22,11 +22,11 @@ func TestFreeSpaceWithoutLogin(t *testing.T) {
 	target := Target{Name: "dcs", Restorer: func(context.Context) (*restore.Restorer, error) { return r, nil }}
 	target.addFreeSpace(t.Context(), c)
 	local := c.Facts.Members[0].Machine
-	if local == nil || !strings.HasPrefix(c.Unseen, "the free disk space of m2 (") || len(c.UnseenParts) != 1 {
-		t.Fatalf("seen: %+v; not seen: %s", local, c.Unseen)
+	if local == nil || !strings.Contains(c.NeverSeen, " of m2 (") || c.Unseen != "" {
+		t.Fatalf("seen: %+v; not seen: %s", local, c.NeverSeen)
 	}
 	*local.Free = 0
-	found := Judge(diagnosis.Find(c.Facts), diagnosis.Survey{Voters: 2, Healthy: 2}, Thresholds{})
+	found := Round{Survey: three(nil), Facts: c.Facts}.Judge(Thresholds{}).Observed
 	if len(found) != 1 || found[0].Name != ProblemDiskFull || !strings.Contains(found[0].What, dir) {
 		t.Errorf("the problems are %+v", found)
 	}

@@ -5,8 +5,8 @@ import (
 	"github.com/requorum/requorum/internal/message"
 )
 
-// JudgeUnsettled returns a warning if a cluster has not gone back, but its history has no backup yet.
-func JudgeUnsettled(name string, h history.Continuity) []message.Finding {
+// judgeUnsettled returns a warning if a cluster has not gone back, but its history has no backup yet.
+func judgeUnsettled(name string, h history.Continuity) []message.Finding {
 	backup := message.Run("backup", name)
 	switch {
 	case !h.New, h.WentBack(), h.Fork != nil:

@@ -56,7 +56,7 @@ func TestCheckAdvisesNoStartOverOtherWrites(t *testing.T) {
 	s.WaitHealthy(t)
 	third.Stop(t)
 	s.putEach("/later/", 1)
-	if r := s.run("check", "dcs").Exits(t, 2, "starts etcd there"); strings.Contains(r.Stdout, "do not start") {
+	if r := s.run("check", "dcs").Exits(t, 1, "starts etcd there"); strings.Contains(r.Stdout, "do not start") {
 		t.Errorf("a member that only lags is not to be started:\n%s", r)
 	}
 	s.Kill(t)

@@ -56,7 +56,7 @@ func TestTypedMemberFails(t *testing.T) {
 	if second.Revision != revision || second.Line != first.Line {
 		t.Errorf("the backup has revision %d in line %s, want %d in %s", second.Revision, second.Line, revision, first.Line)
 	}
-	s.startAtFirst("check").Wait(t).Exits(t, 2, "2 of 3")
+	s.startAtFirst("check").Wait(t).Exits(t, checkWarning, "2 of 3")
 }
 
 // A stranger is another etcd, which counts the credentials that it gets.
@@ -103,7 +103,7 @@ func TestPasswordGoesOnlyToMembers(t *testing.T) {
 	other := startStranger(t, s.Members[2].Addr())
 	s.Members[0].WaitHealthy(t)
 	run("backup").Exits(t, command.ExitOK)
-	run("check").Exits(t, 2, "2 of 3")
+	run("check").Exits(t, checkWarning, "2 of 3")
 	s.Kill(t)
 	run("backup").Exits(t, command.ExitError)
 	if other.probes.Load() == 0 {

@@ -132,7 +132,8 @@ func TestKubernetes(t *testing.T) {
 		t.Error("events or Lease objects are lost")
 	}
 	// a node that fell silent minutes ago
-	s.run("check", "dcs", "--wait", "20s").Exits(t, 2, "NOT BACK", "1 of 2: worker1; not: kube-node-lease/worker2")
+	s.run("check", "dcs", "--wait", "20s").
+		Exits(t, 1, "Kubernetes serves", "1 of 2: worker1; not: kube-node-lease/worker2")
 
 	// The same with a lower number of expected nodes, and with objects that cannot be decoded.
 	after.holder("kube-node-lease/worker2", "worker2")

@@ -272,7 +272,7 @@ func (s *site) newKey() {
 	s.configure()
 }
 
-// Without a daily check, the first line of check has what was not tried. With one, an old answer is a problem.
+// The first line of check is only the verdict. With a daily check, an old answer about readiness is a problem.
 func TestReadinessAge(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
@@ -282,7 +282,7 @@ func TestReadinessAge(t *testing.T) {
 		line, _, _ := strings.Cut(s.run("check", "dcs").Exits(t, code, words...).Stdout, "\n")
 		return line
 	}
-	if line := firstLine(command.ExitOK); !strings.HasSuffix(line, "0 problems; not tried: data, hosts, clients") {
+	if line := firstLine(command.ExitOK, "hosts not tried"); !strings.HasSuffix(line, "0 problems") {
 		t.Errorf("before any attempt, the first line is %q", line)
 	}
 	s.replace("    members:", "    objectives: {readiness_age: 36h}\n    members:")
@@ -295,9 +295,10 @@ func TestReadinessAge(t *testing.T) {
 	firstLine(checkWarning, "the hosts were not tried for a restore since")
 	s.serve()("readiness_age", true)
 	s.configure()
-	if line := firstLine(command.ExitOK); !strings.Contains(line, "; hosts last checked for a restore ") {
+	if line := firstLine(command.ExitOK); !strings.HasSuffix(line, "0 problems") {
 		t.Errorf("without a daily check, the first line is %q", line)
 	}
+	s.run("check", "dcs", "-v").Exits(t, command.ExitOK, "disk of etcd1, ", " free beside ")
 }
 
 // The daily check runs no command of a configuration that another user can change.

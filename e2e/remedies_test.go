@@ -45,7 +45,7 @@ func TestNewMachineWithAnotherName(t *testing.T) {
 	s.configure()
 
 	replace := "replace-member dcs " + added.Name + " --fenced " + lost.Name
-	s.run("check", "dcs", "--wait", "0", "-v").Exits(t, 2, replace, "the cluster has the right members")
+	s.run("check", "dcs", "--wait", "0", "-v").Exits(t, checkWarning, replace, "the cluster has the right members")
 	s.run("repair", "--yes").Exits(t, command.ExitRefused, replace)
 	s.run("replace-member", "dcs", added.Name, "--yes").Exits(t, command.ExitRefused, "--fenced "+lost.Name)
 	s.run("replace-member", "dcs", added.Name, "--yes", "--fenced", s.Members[0].Name).

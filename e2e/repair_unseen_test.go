@@ -155,7 +155,7 @@ func TestRepairOfACriticalCluster(t *testing.T) {
 			_, err := s.Client(t).MemberAdd(t.Context(), []string{wrong})
 			return err == nil
 		})
-		s.critical("quorum")
+		s.run("check", "--wait", "0", "-o", "json").Exits(t, checkWarning, `"name": "quorum"`)
 		s.run("repair", "--yes").Exits(t, command.ExitError, wrong, "etcdctl member remove", "is not repaired")
 	})
 	t.Run("the quota is nearly reached", func(t *testing.T) {

@@ -259,7 +259,7 @@ func TestPartialEnds(t *testing.T) {
 	s.run("check", "dcs").Exits(t, 0, "OK: dcs: 3 of 3 members healthy")
 	follower := s.Followers(t)[0]
 	follower.Kill(t)
-	s.run("check", "dcs").Exits(t, 2, "CRITICAL: dcs: 2 of 3 members healthy", follower.ClientURL)
+	s.run("check", "dcs").Exits(t, 1, "WARNING: dcs: 2 of 3 members healthy", follower.ClientURL)
 	s.lose()
 	s.run("check", "dcs").Exits(t, 2, "CRITICAL: dcs: 0 of 3 members healthy", "the quorum is lost",
 		"requorum repair")

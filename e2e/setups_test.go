@@ -378,7 +378,7 @@ for i in 1 2 3; do
 done
 for i in $(seq 600); do [ $(grep -c "ready to serve client" log) = 3 ] && break; sleep .1; done
 $init; kill $!; wait $! || true; chmod -R a+rX requorum.yaml b
-setpriv --reuid nobody --regid nogroup --clear-groups requorum check dcs`).Exits(t, 2, "member m3 is stopped")
+setpriv --reuid nobody --regid nogroup --clear-groups requorum check dcs`).Exits(t, 1, "member m3 is stopped")
 	if strings.Contains(r.Stdout, "do not start") {
 		t.Errorf("the member is taken for lost:\n%s", r)
 	}

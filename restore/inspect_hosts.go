@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/kube"
+	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"
@@ -188,11 +189,11 @@ func (fl *fleet) checkSpace(o *observation, m hostapi.Placed, size int64) (check
 	if s.FreeBytes < need {
 		status, verb = message.Critical, "not enough for"
 	}
-	checks = append(checks, message.Finding{Name: "disk space", Subject: m.Name, Severity: status,
+	checks = append(checks, message.Finding{Name: diagnosis.SpaceCheck, Subject: m.Name, Severity: status,
 		What: fmt.Sprintf("%s free beside %s, %s %s", catalog.Size(s.FreeBytes), s.DataDir, verb,
 			catalog.Size(need))})
 	if s.WALFree != 0 && s.WALFree < spareBytes {
-		checks = append(checks, message.Finding{Name: "disk space", Subject: m.Name, Severity: message.Critical,
+		checks = append(checks, message.Finding{Name: diagnosis.SpaceCheck, Subject: m.Name, Severity: message.Critical,
 			What: fmt.Sprintf("%s free beside wal_dir, not enough for %s", catalog.Size(s.WALFree),
 				catalog.Size(spareBytes))})
 	}

@@ -12,17 +12,15 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// LongestMaintenance limits an announcement, because a forgotten one would hide a dead member.
-const LongestMaintenance = 7 * 24 * time.Hour
-
 // Maintenance is an announcement that members will be stopped. It is the JSON contract of maintenance.
 type Maintenance struct {
 	Cluster string     `json:"cluster"`
 	Until   *time.Time `json:"until"` // null if maintenance has ended
 }
 
-// AnnounceMaintenance records in the stores that maintenance lasts for a time from now, up to [LongestMaintenance].
-// 0 ends it. If only some stores have the record, the result is valid, and the error is a [backup.ErrPartial].
+// AnnounceMaintenance records in the stores that maintenance lasts for a time from now, up to
+// check.LongestMaintenance. 0 ends it. If only some stores have the record, the result is valid, and the error is a
+// [backup.ErrPartial].
 func AnnounceMaintenance(ctx context.Context, c *cluster.Cluster, lasts time.Duration) (Maintenance, error) {
 	repo, err := c.Repository(ctx)
 	if err != nil {
@@ -46,13 +44,4 @@ func AnnounceMaintenance(ctx context.Context, c *cluster.Cluster, lasts time.Dur
 		announced.Until = &until
 	}
 	return announced, err
-}
-
-// maintenanceEnd returns when the last announced maintenance ends, or zero without an announcement.
-func maintenanceEnd(ctx context.Context, repo *repository.Repository, now time.Time) (time.Time, error) {
-	announced, err := repo.RunsOf(ctx, catalog.MaintenanceRecords, now.Add(-LongestMaintenance))
-	if len(announced) == 0 {
-		return time.Time{}, err
-	}
-	return announced[len(announced)-1].Ended, err
 }

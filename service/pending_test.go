@@ -87,15 +87,17 @@ func TestRestoredClusterIsPending(t *testing.T) {
 		client, err := s.member.connect(nil)
 		s.must(err)
 		defer client.Close()
-		w := &watcher{name: "dcs", client: client, repo: c.Repository, log: s.log,
-			histories: &historyCache{backups: c.Repository}}
+		histories := &historyCache{backups: c.Repository}
+		observer := check.NewObserver(c.Check, client, check.Series{Repository: c.Repository, Load: histories.load,
+			Since: histories.since, MayRun: func(diagnosis.Survey) bool { return false }, Log: s.log})
+		tracker := check.NewTracker("dcs", check.Thresholds{})
 		expect := func(when string, after time.Duration, want int) {
 			t.Helper()
 			time.Sleep(after)
-			o, err := diagnosis.Observe(ctx, client, diagnosis.Details{}, time.Now())
+			round, err := observer.Gather(ctx)
 			s.must(err)
-			if w.compareHistory(ctx, &o); len(w.unsettled.raised()) != want {
-				t.Errorf("%s, the findings are %v by %+v", when, w.unsettled, w.history.Relation)
+			if found := tracker.Add(round); len(found) != want {
+				t.Errorf("%s, the findings are %v by %+v", when, found, round.Comparison.Relation)
 			}
 		}
 

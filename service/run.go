@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/schedules"
+	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -173,6 +174,8 @@ func (s *service) execute(ctx context.Context, c clusterJobs, run jobRun, work W
 	}
 	switch cause := context.Cause(ctx); {
 	case err == nil:
+	case run.Kind == KindVerify && s.isDenied(err): // backups need no right to read; the problem unverified follows
+		r.Outcome, r.Reason = skipped, denied
 	case ctx.Err() == nil || report.Backup != "": // the backup exists, although the context has ended
 		r.Outcome, r.Reason = s.options.Classify(err)
 	case errors.Is(cause, context.DeadlineExceeded):
@@ -185,6 +188,12 @@ func (s *service) execute(ctx context.Context, c clusterJobs, run jobRun, work W
 	}
 	logEnd(ctx, log, run, r)
 	return r
+}
+
+// isDenied reports whether a run has failed only because a store refuses access.
+func (s *service) isDenied(err error) bool {
+	_, reason := s.options.Classify(err)
+	return reason == denied && errors.Is(err, storage.ErrDenied)
 }
 
 // shouldRetry reports whether another attempt can succeed.

@@ -3,8 +3,10 @@ package service
 import (
 	"errors"
 	"maps"
+	"slices"
 
 	"github.com/requorum/requorum/backup/capture"
+	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/storage"
 )
@@ -33,12 +35,30 @@ func (s *service) shownAlerts() []Alert {
 	return shown
 }
 
+// findOutdated returns [Observation].Present for the problems about which members serve. present are the open problems
+// in the words of the last observation.
+func findOutdated(open, present []message.Finding) map[message.Code]message.Finding {
+	outdated := map[message.Code]message.Finding{}
+	for _, p := range open {
+		if p.Name != check.ProblemQuorum && p.Name != check.ProblemMemberDown {
+			continue
+		}
+		switch i := slices.IndexFunc(present, func(f message.Finding) bool { return f.Name == p.Name }); {
+		case i < 0:
+			outdated[p.Name] = message.Finding{}
+		case present[i].What != p.What:
+			outdated[p.Name] = present[i]
+		}
+	}
+	return outdated
+}
+
 // noteUnreachable marks the stores that capture cannot reach, because the next listing can be minutes away. That
 // listing replaces the marks, and capture asks for one when a store is back.
 func (cr *clusterRunner) noteUnreachable(stores []capture.StoreStatus) {
 	for _, store := range stores {
 		stored := cr.current().Stored
-		if stored == nil || stored.StoreErr[store.Name] != nil || !isUnreachable(store) {
+		if stored == nil || stored.StoreErr[store.Name] != nil || !errors.Is(store.Obstacle, storage.ErrUnreachable) {
 			continue
 		}
 		cr.update(func(s *runnerState) {
@@ -48,8 +68,4 @@ func (cr *clusterRunner) noteUnreachable(stores []capture.StoreStatus) {
 			s.Stored = &marked
 		})
 	}
-}
-
-func isUnreachable(store capture.StoreStatus) bool {
-	return errors.Is(store.Obstacle, storage.ErrUnreachable)
 }

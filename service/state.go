@@ -38,7 +38,7 @@ const (
 	// done, but not in every store; of a drill: a restore is proven, and an objective missed
 	partly  Outcome = "partly"
 	failed  Outcome = "failed"  // nothing was achieved
-	skipped Outcome = "skipped" // not begun: a restore is under way, or clients would pause
+	skipped Outcome = "skipped" // not begun: a restore is under way, clients would pause, or backups may not be read
 	stopped Outcome = "stopped" // undone, because the service stops or its lease was lost
 )
 

@@ -163,7 +163,8 @@ func (p *proof) verdict(last bool) (v agents.Verdict, settled bool) {
 		return v, false
 	}
 	leases, nodes, unread := p.sortLeases(last)
-	v.Checks = slices.Concat(p.checkServers(last), leases.check("leases renewed", 1),
+	servers, renewing := p.checkServers(last)
+	v.Checks = slices.Concat(servers, leases.check("leases renewed", 1),
 		nodes.check("node heartbeats renewed", p.nodes))
 	for i := range v.Checks {
 		c := &v.Checks[i]
@@ -193,6 +194,9 @@ func (p *proof) verdict(last bool) (v agents.Verdict, settled bool) {
 	}
 	mayImprove := unread.written < unread.count || slices.ContainsFunc(p.overrides, overrideState.isDown)
 	settled = v.OK && (!mayImprove || time.Since(p.began) >= patience)
+	if !v.OK && p.done.Revision == 0 && p.serves(renewing, leases, nodes) {
+		v.Degraded = describeDegraded(v.Checks)
+	}
 	p.addOverrides(&v)
 	if unread.count > 0 {
 		v.Checks = append(v.Checks, unread.check())
@@ -203,6 +207,28 @@ func (p *proof) verdict(last bool) (v agents.Verdict, settled bool) {
 	return v, settled
 }
 
+// serves reports whether the control plane works, although some of its machines or nodes may not: an API server, the
+// controllers and, if there are any, a node. renewing is the number of API servers that renew their registrations.
+func (p *proof) serves(renewing int, leases, nodes holders) bool {
+	hasAPI := renewing > 0 || len(p.want.Servers) == 0 && p.anyRenewed()
+	lacksController := slices.ContainsFunc(controllers, func(name string) bool {
+		return slices.Contains(leases.awaited, path.Base(name))
+	})
+	hasNode := len(nodes.back) > 0 || len(nodes.not) == 0
+	return hasAPI && !lacksController && hasNode && !slices.ContainsFunc(p.overrides, overrideState.isDown)
+}
+
+// describeDegraded returns [agents.Verdict].Degraded.
+func describeDegraded(checks []agents.Check) string {
+	parts := []string{"Kubernetes serves, but not on all machines"}
+	for _, c := range checks {
+		if !c.OK {
+			parts = append(parts, strings.TrimSuffix(c.Name, " anew")+": "+c.Detail)
+		}
+	}
+	return strings.Join(parts, "; ")
+}
+
 // isBrief reports whether a check has ended before an API server had to renew its registration. The registration itself
 // shows a recent renewal then, because it expires after this time.
 func (p *proof) isBrief(last bool) bool {
@@ -210,8 +236,9 @@ func (p *proof) isBrief(last bool) bool {
 	return last && p.done.Revision == 0 && len(p.now.servers) > 0 && time.Since(p.began) < ttl
 }
 
-// checkServers checks that as many API servers are registered as before, and names the missing ones.
-func (p *proof) checkServers(last bool) []agents.Check {
+// checkServers checks that as many API servers are registered as before, and names the missing ones. It also returns
+// how many renew their registrations.
+func (p *proof) checkServers(last bool) (_ []agents.Check, renewing int) {
 	want := len(p.want.Servers)
 	// API servers with --endpoint-reconciler-type=none never register, and renew only their identity.
 	hasIdentity := slices.ContainsFunc(p.now.sorted(), func(l lease) bool {
@@ -219,7 +246,7 @@ func (p *proof) checkServers(last bool) []agents.Check {
 		return l.identity() && expected && p.isWritten(was, l)
 	})
 	if want == 0 && (p.done.Revision > 0 || len(p.now.leases) == 0 || hasIdentity) {
-		return nil
+		return nil, 0
 	}
 	want = max(1, want)
 	var back, not, unrenewed []string
@@ -246,7 +273,7 @@ func (p *proof) checkServers(last bool) []agents.Check {
 	if !c.OK && len(unrenewed) == len(not) && len(not) > 0 {
 		c.Short = "the next registration of the API server at " + firstNames(unrenewed) + ", which is due every 10 s"
 	}
-	return []agents.Check{c}
+	return []agents.Check{c}, len(back)
 }
 
 // sortLeases sorts the expected leases by their state after the restore.

@@ -28,7 +28,8 @@ import (
 // not. The baseline includes what primaries had registered in the stored states that the gate was given; these also
 // count if nothing was restored. When ctx reaches its deadline, the present verdict is final. OK needs CONVERGED or
 // more. RECONNECTED is enough if only WAL is missing: an idle leader writes none, and its replicas stream and have the
-// same position. That verdict is final after idlePatience, and without a restore after half of that.
+// same position. If that position excludes a loss, the verdict is NO LOSS DETECTED. The verdict on an idle scope is
+// final after idlePatience, and without a restore after half of that.
 //
 // Members that registered later are asked too. If no agent is expected and none registers for a while, the verdict is
 // UNKNOWN. After a restore, a replica that neither answers nor is registered is named, and fails nothing. Without a
@@ -86,8 +87,8 @@ func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 		if v.Unfinished != "" && (done.Change == nil || v.Offer != nil) { // waiting does not end this hold
 			return v, nil
 		}
-		if v.Unfinished == "" && (v.Verdict == agents.NoLoss || v.Verdict == agents.DataLossSuspected ||
-			v.Verdict == agents.Converged && !p.isComparable() || v.OK && p.staysIdle()) {
+		isProven := v.Verdict == agents.NoLoss && p.reached == converged || v.Verdict == agents.Converged && !p.isComparable()
+		if v.Unfinished == "" && (isProven || v.Verdict == agents.DataLossSuspected || v.OK && p.staysIdle()) {
 			return v, nil
 		}
 		select {
@@ -315,6 +316,7 @@ func (p *proof) verdict() (v agents.Verdict) {
 	}
 	defer func() {
 		v.OK = v.OK && v.Unfinished == ""
+		v.Degraded = p.describeDegraded(v)
 		v.Next = p.addSlotsStep(p.next(v))
 	}()
 	switch p.reached {
@@ -336,9 +338,9 @@ func (p *proof) verdict() (v agents.Verdict) {
 	if c.OK {
 		c.Seconds = p.now.at.Sub(p.done.HealthyAt).Seconds()
 	}
-	if lost := loss.verdict == agents.DataLossSuspected; lost || p.reached == converged {
+	if lost := loss.verdict == agents.DataLossSuspected; lost || p.reached == converged || v.OK && c.OK {
 		v.Verdict, v.OK, v.Checks = loss.verdict, !lost, append(v.Checks, c)
-	} else if v.OK && !c.OK { // the loss of an idle scope can be unknown too
+	} else if v.OK { // the loss of an idle scope can be unknown too
 		v.Checks = append(v.Checks, c)
 	}
 	return v

@@ -327,17 +327,21 @@ groups:
           description: The cluster takes no writes and answers no linearizable reads.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#there-is-no-leader
 
+      # serve makes this problem critical after an hour outside of maintenance. Until then, RequorumMemberDown warns.
       - alert: RequorumQuorumAtRisk
         expr: max by (cluster) (requorum_problem{name="quorum", severity="critical"}) and on (cluster) max by (cluster) (requorum_cluster_quorum_margin) == 0
+        for: 2m  # the problem of a lost quorum outlasts the outage by some observations
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.cluster }}: one more failed member stops the cluster"
-          description: All voting members that are left are needed for the quorum.
+          description: For an hour, all voting members that are left have been needed for the quorum.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-quorum-is-at-risk
 
       - alert: RequorumMemberDown
         expr: |
           max by (cluster) (requorum_problem{name="member_down"}) and on (cluster) max by (cluster) (requorum_cluster_quorum_margin) > 0
+          or on (cluster)
+          max by (cluster) (requorum_problem{name="quorum", severity="warning"}) and on (cluster) max by (cluster) (requorum_cluster_quorum_margin) == 0
           or on (cluster)
           max by (cluster) (requorum_problem{name="quorum", severity="unknown"}) and on (cluster) max by (cluster) (requorum_cluster_healthy_voters) > 0
         for: 10m

@@ -629,20 +629,41 @@ tests:
               description: 'The cluster takes no writes and answers no linearizable reads.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#there-is-no-leader'
 
-  - name: one more member stops the cluster
+  - name: a member is still down when the quorum returns
+    interval: 15s
+    input_series:
+      - {series: 'requorum_cluster_quorum_margin{cluster="dcs",instance="a"}', values: '-1x20 0x40'}
+      - {series: 'requorum_problem{cluster="dcs",name="quorum",severity="critical",instance="a"}', values: '1x23 stale'}
+      - {series: 'requorum_problem{cluster="dcs",name="quorum",severity="warning",instance="a"}', values: '_x24 1x40'}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: RequorumQuorumAtRisk, exp_alerts: []}
+      - {eval_time: 9m, alertname: RequorumQuorumAtRisk, exp_alerts: []}
+
+  - name: lost redundancy is a warning, and critical after an hour
     interval: 1m
     input_series:
-      - {series: 'requorum_cluster_quorum_margin{cluster="dcs",instance="a"}', values: '1x5 0x20'}
-      - {series: 'requorum_problem{cluster="dcs",name="quorum",severity="critical",instance="a"}', values: '_x10 1x20'}
+      - {series: 'requorum_cluster_quorum_margin{cluster="dcs",instance="a"}', values: '0x80'}
+      - {series: 'requorum_problem{cluster="dcs",name="quorum",severity="warning",instance="a"}', values: '_x5 1x54 stale'}
+      - {series: 'requorum_problem{cluster="dcs",name="quorum",severity="critical",instance="a"}', values: '_x60 1x20'}
     alert_rule_test:
-      - {eval_time: 9m, alertname: RequorumQuorumAtRisk, exp_alerts: []}
-      - eval_time: 12m
+      - {eval_time: 10m, alertname: RequorumMemberDown, exp_alerts: []}
+      - eval_time: 59m
+        alertname: RequorumMemberDown
+        exp_alerts:
+          - exp_labels: {cluster: dcs, severity: warning}
+            exp_annotations:
+              summary: 'dcs: a member does not serve, or cannot be asked'
+              description: 'The cluster goes on without it.'
+              runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-quorum-is-at-risk'
+      - {eval_time: 59m, alertname: RequorumQuorumAtRisk, exp_alerts: []}
+      - {eval_time: 63m, alertname: RequorumMemberDown, exp_alerts: []}
+      - eval_time: 63m
         alertname: RequorumQuorumAtRisk
         exp_alerts:
           - exp_labels: {cluster: dcs, severity: critical}
             exp_annotations:
               summary: 'dcs: one more failed member stops the cluster'
-              description: 'All voting members that are left are needed for the quorum.'
+              description: 'For an hour, all voting members that are left have been needed for the quorum.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-quorum-is-at-risk'
 
   - name: a single member has no margin by design

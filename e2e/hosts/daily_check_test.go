@@ -46,7 +46,7 @@ func TestDailyCheck(t *testing.T) {
 		"--preserve-env=SSH_AUTH_SOCK", "restored by a command on each", "ssh-copy-id")
 	h.typeIn(t, sudo+keep+initialize, "SSH keys of ann", byService, "a restore would work", "the daily check is enabled")
 	h.typeIn(t, "systemctl is-enabled requorum-readiness.timer; requorum check dcs", "enabled", "OK: dcs",
-		" 0 problems; not checked: the free disk space")
+		" 0 problems")
 
 	const timer = "/etc/systemd/system/requorum-readiness.timer.d/soon.conf"
 	h.file(t, timer, "[Timer]\nOnActiveSec=1ms\nAccuracySec=1ms\n", 0o644)

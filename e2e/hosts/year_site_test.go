@@ -66,10 +66,6 @@ ETCD_CLIENT_CERT_AUTH=true
 	y.shell("install -d -o etcd -g etcd -m 700 "+debianData+"; systemctl daemon-reload; systemctl enable etcd", h)
 }
 
-func (y *year) installEtcd(h *debian, version string) {
-	must(y.t, "install", etcdtest.Binary(y.t, "etcd", version), h.disk("root", "/opt/etcd"))
-}
-
 // connect gives the scene a client of the present members, once they serve.
 func (y *year) connect() {
 	y.etcd = y.client(y.t, y.all[0].host, y.all[1].host, y.all[2].host)

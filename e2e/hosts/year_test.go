@@ -19,6 +19,7 @@ import (
 func TestYear(t *testing.T) {
 	need.Tier(t, need.Nightly)
 	t.Run("year", playYear) // so that RUN of make incidents selects it like an incident
+	t.Run("planned", playPlannedWork)
 }
 
 func playYear(t *testing.T) {

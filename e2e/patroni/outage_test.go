@@ -51,7 +51,7 @@ func TestTruePrimaryIsDown(t *testing.T) {
 	t.Parallel()
 	l := lagsAfterBackup(t, labOptions{discover: true})
 	l.node("b").kill()
-	l.requorum("check", "dcs", "--wait", "5s").Exits(t, exitCritical, "patroni /service/main: "+agents.NotBack,
+	l.requorum("check", "dcs", "--wait", "5s").Exits(t, exitCritical, "patroni /service/main: not healthy",
 		"b does not answer")
 	l.lose()
 	begun := l.begin("restore", "dcs", "--yes", "--agent-deadline", "45s")

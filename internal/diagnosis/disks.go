@@ -299,3 +299,41 @@ func (c *cluster) isListed(m Member) bool {
 	}
 	return slices.Contains(c.best.Disk.Voters, m.Name)
 }
+
+// LacksWritesOf reports whether the cluster serves without writes that the disk of a member has, and that may have been
+// acknowledged.
+func (f Facts) LacksWritesOf(member string) bool {
+	return f.serves() && slices.ContainsFunc(newCluster(f).voters, func(v voter) bool {
+		return v.Name == member && v.standing == forked
+	})
+}
+
+// NeedsSecondReading reports whether the cluster serves, and the raft log of another member seems to have writes that
+// the cluster lacks, or seems damaged. One reading proves neither, because logs grow while they are read one by one.
+func (f Facts) NeedsSecondReading() bool { return len(f.findSuspectLogs()) > 0 }
+
+// ConfirmedBy returns the facts of a second reading, in which such a log counts as unread unless the first reading has
+// shown the same. A log that has not changed since is older than the answers and the logs that it is compared with.
+func (f Facts) ConfirmedBy(first Facts) Facts {
+	suspects := f.findSuspectLogs()
+	f.Members = slices.Clone(f.Members)
+	for i, m := range f.Members {
+		isUnchanged := func(was Member) bool {
+			a, b := was.Disk.Log, m.Disk.Log
+			return was.Name == m.Name && was.Disk.State == Read && a.Compare(b) == 0 && a.Written.Equal(b.Written)
+		}
+		if slices.Contains(suspects, m.Name) && !slices.ContainsFunc(first.Members, isUnchanged) {
+			f.Members[i].Disk = Disk{Why: "its raft log has changed while it was read"}
+		}
+	}
+	return f
+}
+
+func (f Facts) findSuspectLogs() []string {
+	if !f.serves() {
+		return nil
+	}
+	return newCluster(f).votersWith(func(v voter) bool {
+		return v.Answer != Serves && (v.standing == forked || v.standing == unreadable)
+	})
+}

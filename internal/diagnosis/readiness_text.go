@@ -25,6 +25,9 @@ func (p ReadinessPart) Shown() []message.Finding {
 // AgentsCheck names the note that no client can be asked without a restore.
 const AgentsCheck message.Code = "agents"
 
+// SpaceCheck names the finding with the free disk space of a member.
+const SpaceCheck message.Code = "disk space"
+
 // hasNothingToTry reports whether the note of [AgentsCheck] is the only finding.
 func (p ReadinessPart) hasNothingToTry() bool {
 	return len(p.Findings) == 1 && p.Findings[0].Severity == message.Warning && p.Findings[0].Name == AgentsCheck
@@ -153,21 +156,4 @@ func (r *Readiness) Describe(call message.Call, now time.Time) string {
 		}
 	}
 	return strings.Join(parts, ", ") + try
-}
-
-// DescribeUntried returns the parts that were not tried, or "". Unless isRepeated, it adds the age of an answer about
-// the hosts, because no other check would notice a change there.
-func (r *Readiness) DescribeUntried(now time.Time, isRepeated bool) string {
-	var names, phrases []string
-	for _, p := range r.Parts {
-		if !p.isAnswered() {
-			names = append(names, string(p.Subject))
-		} else if p.Subject == SubjectHosts && p.HasAge() && !isRepeated {
-			phrases = append(phrases, "hosts last checked for a restore "+catalog.Age(max(0, now.Sub(p.Time)))+" ago")
-		}
-	}
-	if len(names) > 0 {
-		phrases = append(phrases, "not tried: "+strings.Join(names, ", "))
-	}
-	return strings.Join(phrases, "; ")
 }

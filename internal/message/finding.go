@@ -46,7 +46,8 @@ type Finding struct {
 	// These show whether a problem has changed between two observations.
 	Degree      int      `json:"-"` // of two findings with the same severity, the higher one is worse
 	Members     []string `json:"-"` // that What names
-	IsTolerated bool     `json:"-"` // members do not serve, and the cluster serves without them
+	IsTolerated bool     `json:"-"` // members or nodes do not serve, and clients are served without them
+	Escalates   bool     `json:"-"` // no redundancy is left, which is critical if it lasts
 }
 
 // About returns the finding with a subject.

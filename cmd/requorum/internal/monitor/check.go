@@ -80,7 +80,7 @@ func runCheck(ctx context.Context, env *wiring.Env, from *wiring.SourceFlags, ar
 			return err
 		}
 	} else {
-		showCheck(env.App, c, t.Settings.Objectives.ReadinessAge > 0)
+		showCheck(env.App, c)
 	}
 	if code := checkCodes[c.Worst()]; code != cli.CheckOK {
 		return cli.CodeError{Code: code}
@@ -147,29 +147,25 @@ func describeBackups(c *check.Result) string {
 	return last + ", changes saved until " + summary.FormatMoment(c.Capture.StoredUntil, cli.Now())
 }
 
-// showVerdict prints the first line of a result. Monitoring systems read only this line, so in a pipe it also names
-// what was not checked.
-func showVerdict(a *cli.App, c *check.Result, hasTimer bool) {
+// showVerdict prints the first line of a result. Monitoring systems read only this line, so a pipe gets it unwrapped.
+func showVerdict(a *cli.App, c *check.Result) {
 	line := fmt.Sprintf("%s: %s: %s, %s, %s", strings.ToUpper(cmp.Or(string(c.Worst()), "ok")),
 		c.Cluster, c.DescribeMembers(), describeBackups(c),
 		catalog.Count(len(c.Problems), "problem"))
-	if cli.IsScreen(a) {
-		message.SafeLinef(a.Prose(a.Out), "%s", line)
-		return
+	if !c.MaintenanceUntil.IsZero() {
+		line += ", in maintenance until " + summary.FormatMoment(c.MaintenanceUntil, cli.Now())
 	}
 
-	if untried := describeUntried(a, c, hasTimer); untried != "" {
-		line += "; " + untried
+	out := a.Out
+	if cli.IsScreen(a) {
+		out = a.Prose(a.Out)
 	}
-	if len(c.UnseenParts) > 0 {
-		line += "; not checked: " + strings.Join(c.UnseenParts, ", and ")
-	}
-	message.SafeLinef(a.Out, "%s", line)
+	message.SafeLinef(out, "%s", line)
 }
 
-// showCheck prints a result. hasTimer means that a problem would report an old answer about readiness.
-func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
-	showVerdict(a, c, hasTimer)
+// showCheck prints a result.
+func showCheck(a *cli.App, c *check.Result) {
+	showVerdict(a, c)
 
 	out := a.Prose(a.Out)
 	if c.First != "" {
@@ -181,6 +177,9 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 	}
 	if c.Unseen != "" {
 		message.SafeLinef(out, "not checked: %s", c.Unseen)
+	}
+	if c.NeverSeen != "" && a.IsDetailed() {
+		message.SafeLinef(out, "not checked: %s", c.NeverSeen)
 	}
 	if r := c.Readiness; r != nil && !a.UsesFlags() {
 		showReadiness(a, r)
@@ -208,6 +207,13 @@ func showReadiness(a *cli.App, r *diagnosis.Readiness) {
 	if passed.IsZero() || a.IsDetailed() {
 		message.SafeLinef(out, "checks for a restore: %s", r.Describe(a.Complete, cli.Now()))
 	}
+	if hosts := r.Part(diagnosis.SubjectHosts); a.IsDetailed() {
+		for _, f := range hosts.In(message.OK) {
+			if f.Name == diagnosis.SpaceCheck {
+				message.SafeLinef(out, "disk of %s, %s ago: %s", f.Subject, catalog.Age(max(0, cli.Now().Sub(hosts.Time))), f.What)
+			}
+		}
+	}
 	if note := describeOldProof(a, cli.Now().Sub(passed)); !passed.IsZero() && note != "" {
 		message.SafeLinef(out, "%s", note)
 	}
@@ -221,14 +227,6 @@ func describeOldProof(a *cli.App, age time.Duration) string {
 	}
 	return fmt.Sprintf("note: whether a restore would work was last checked %s ago; to check it now: %s",
 		catalog.Age(age), a.Spell(message.CheckConfig().Command))
-}
-
-// describeUntried returns which parts of a restore were not tried, or "". Only a configuration can try them.
-func describeUntried(a *cli.App, c *check.Result, hasTimer bool) string {
-	if c.Readiness == nil || a.UsesFlags() {
-		return "not tried: a restore"
-	}
-	return c.Readiness.DescribeUntried(cli.Now(), hasTimer)
 }
 
 // showProblems prints the problems, and each advice once.

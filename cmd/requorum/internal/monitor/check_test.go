@@ -15,7 +15,7 @@ import (
 func TestDefaultOutputOfCheck(t *testing.T) {
 	lost := message.Finding{Severity: "critical", What: "lost", Advice: "restore",
 		Offer: message.Of(message.Run("restore", "dcs")), IsRemedy: true}
-	c := &check.Result{Cluster: "dcs", First: "copy it", Notes: []string{"paused"}, UnseenParts: []string{"two disks"},
+	c := &check.Result{Cluster: "dcs", First: "copy it", Notes: []string{"paused"}, NeverSeen: "two disks",
 		Problems: []message.Finding{lost, {Severity: "warning", What: "old"}, lost},
 		Agents: []agents.Verdict{{Name: "patroni main", Verdict: agents.Converged, OK: true,
 			Checks: []agents.Check{{Name: "leader registered anew", OK: true}}}}}
@@ -24,8 +24,8 @@ func TestDefaultOutputOfCheck(t *testing.T) {
 	brief := *c
 	brief.Problems = slices.Clone(c.Problems)
 	preferRepair(a, &brief)
-	showCheck(a, &brief, false)
-	const want = `; not checked: two disks
+	showCheck(a, &brief)
+	const want = `, 3 problems
 FIRST: copy it
 critical: lost
   try: requorum repair dcs
@@ -41,14 +41,15 @@ patroni main: its nodes follow one leader
 	plain := out.String()
 	out.Reset()
 	preferRepair(a, c)
-	showCheck(a, c, false)
+	showCheck(a, c)
 	added := out.String()
 	for line := range strings.Lines(plain) {
 		if !strings.Contains(added, line) {
 			t.Errorf("-v changes the line %q:\n%s", line, &out)
 		}
 	}
-	if !strings.Contains(added, "requorum restore dcs") || !strings.Contains(added, "registered anew") {
+	if !strings.Contains(added, "requorum restore dcs") || !strings.Contains(added, "registered anew") ||
+		!strings.Contains(added, "two disks") {
 		t.Errorf("-v must add the exact command, and the checks:\n%s", &out)
 	}
 }

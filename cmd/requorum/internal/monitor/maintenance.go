@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setting"
@@ -22,9 +23,9 @@ func NewMaintenanceCommand(env *wiring.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "maintenance [CLUSTER]",
 		Short: "Announce that members will be stopped one after the other",
-		Long: `serve reports a member that has been stopped for five minutes. During announced maintenance it does not,
-as long as the cluster serves without that member; a lost quorum is reported all the same. The announcement is
-stored beside the backups, where every replica of serve reads it. A new announcement replaces the one before.`,
+		Long: `During announced maintenance, check and serve report no stopped member as long as the cluster serves without
+it, and changes of the leader do not count. A lost quorum is reported all the same. The announcement is stored
+beside the backups, where check and every replica of serve read it. A new announcement replaces the one before.`,
 		Args: env.ExactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			lasts, err := setting.ParseDuration(length)
@@ -35,8 +36,8 @@ stored beside the backups, where every replica of serve reads it. A new announce
 				lasts = 0
 			case err != nil:
 				return message.Usage("--for: %v", err)
-			case lasts <= 0 || lasts > service.LongestMaintenance:
-				return message.Usage("--for %s: maintenance lasts up to %s", length, catalog.Age(service.LongestMaintenance))
+			case lasts <= 0 || lasts > check.LongestMaintenance:
+				return message.Usage("--for %s: maintenance lasts up to %s", length, catalog.Age(check.LongestMaintenance))
 			}
 			return announceMaintenance(cmd.Context(), env, args[0], lasts)
 		},
