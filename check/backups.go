@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/requorum/requorum/drills"
@@ -25,24 +26,40 @@ func (t Target) checkBackups(ctx context.Context, r *Result) (refusals []message
 		r.add(findingOfError(message.UnknownSeverity, ProblemStores, "backups", err))
 		return nil
 	}
-	repo := r.repo
+	// What needs only the listings is read beside the searches.
+	repo, records := r.repo, r.listRecords(ctx)
+	var runs storedRuns
+	var reading sync.WaitGroup
+	reading.Go(func() { runs.restores, runs.restoresErr = repo.Restores(ctx) })
+	if t.Objectives.DrillAge > 0 {
+		reading.Go(func() { runs.drill, runs.drillErr = new(drills.Memory).Last(ctx, repo) })
+	}
+	if t.HasOneService && t.Repair == nil && len(r.Facts.Stores.Unseen) == 0 { // a silent store would be waited for again
+		reading.Go(func() { r.services = t.findServices(ctx, r.History, records, r.Survey.Revision) })
+	}
 	f, v := t.examineBackups(ctx, repo, finder, r)
+	if !t.repairsOutage(r) {
+		reading.Go(func() { runs.readiness, runs.readinessErr = t.readReadiness(ctx, repo, finder.History, v) })
+	}
 
 	// Complete what is known of the stores, and compare it with the objectives.
-	restores := t.readRuns(ctx, repo, &f.stored, r)
 	now := time.Now()
 	if newest, exists := catalog.Newest(f.stored.Snaps); exists {
 		t.readNewest(ctx, &f, newest, now, r)
 	}
 	r.add(f.stored.Inspect(ctx, repo, r.Cluster)...)
 	f.stored.Unlocked = repo.Changes().Trust.FindUnlocked(ctx, f.stored.Snaps, now)
-	if !t.repairsOutage(r) {
-		t.readReadiness(ctx, repo, &f.stored, v, r)
+	reading.Wait()
+	runs.addTo(&f.stored)
+	r.gone = findGoneMachines(runs.restores)
+	if runs.readinessErr == nil || runs.readiness.HasFailed() { // after an error, a success may be outdated
+		r.Readiness = runs.readiness
 	}
+
 	isOwnCluster := v.searchesUnsettled && v.trustsMemberList && finder.Unlisted() == nil
 	if isOwnCluster && f.hasSpool && t.Repair == nil { // the remedy of a repair meets the rules themselves
-		refusals = forecast(ctx, restore.Forecast{Cluster: t.Name, Members: t.Members, Repository: repo, Finder: finder,
-			Restores: restores, Deletions: f.deletions}, f.stored.Readiness)
+		refusals = forecast(ctx, restore.Forecast{Cluster: t.Name, Members: t.Members, Finder: finder,
+			Repository: listedRepository{repo, records}, Restores: runs.restores, Deletions: f.deletions}, f.stored.Readiness)
 	}
 	r.add(f.stored.Judge(r.Cluster, now, t.Objectives)...)
 	return refusals
@@ -73,7 +90,7 @@ func (t Target) examineBackups(ctx context.Context, repo *repository.Repository,
 	}
 	t.findEmptyStores(ctx, repo, f.stored.Lines, r)
 	if v.searchesDeletion {
-		f.deletions = t.findDeletion(ctx, repo, finder, f.running.history.Line.Line, r)
+		f.deletions = t.findDeletion(ctx, listedRepository{repo, r.listRecords(ctx)}, finder, f.running.history.Line.Line, r)
 	}
 	return f, v
 }
@@ -101,7 +118,11 @@ func (t Target) load(ctx context.Context, r *Result) (*repository.Repository, er
 	if err != nil {
 		return nil, err
 	}
-	r.keepHistory(repo, history.Load(ctx, repo))
+	h := history.Load(ctx, repo)
+	r.keepHistory(repo, h)
+	if t.Capture > 0 && t.Repair == nil && h.Unlisted() == nil {
+		h.Outline(ctx) // one listing of the changes serves all later ones
+	}
 	return repo, nil
 }
 
@@ -171,20 +192,39 @@ func (r *Result) addBackupVerdict(f backupFacts, v backupVerdict) {
 	}
 }
 
-// readRuns adds to s and c what the records of restores and drills show. It returns those of restores.
-func (t Target) readRuns(ctx context.Context, repo *repository.Repository, s *Stored, r *Result) []catalog.Run {
-	restores, err := repo.Restores(ctx)
-	s.Verdicts, s.VerdictsErr = OpenVerdicts(restores, s.Snaps), err
-	r.gone = findGoneMachines(restores)
+// storedRuns is what the stores have of restores, drills and readiness.
+type storedRuns struct {
+	restores  []catalog.Run
+	drill     *drills.Past
+	readiness *diagnosis.Readiness
 
-	if t.Objectives.DrillAge > 0 {
-		last, err := new(drills.Memory).Last(ctx, repo)
-		s.LastDrillErr = err
-		if last != nil {
-			s.LastDrill = last.Started
-		}
+	restoresErr, drillErr, readinessErr error
+}
+
+func (runs storedRuns) addTo(s *Stored) {
+	s.Verdicts, s.VerdictsErr = OpenVerdicts(runs.restores, s.Snaps), runs.restoresErr
+	s.Readiness, s.LastDrillErr = runs.readiness, runs.drillErr
+	if runs.drill != nil {
+		s.LastDrill = runs.drill.Started
 	}
-	return restores
+}
+
+// A listedRepository finds records in a listing that the check has already.
+type listedRepository struct {
+	*repository.Repository
+	records repository.RecordList
+}
+
+// RunsOf is [repository.Repository.RunsOf] without a listing.
+func (l listedRepository) RunsOf(ctx context.Context, kind string, since time.Time) ([]catalog.Run, error) {
+	return l.records.Read(ctx, listedOf(l.records, kind, since))
+}
+
+// listedOf returns the listed runs of a kind that have started at a time or later. Their keys have whole seconds.
+func listedOf(records repository.RecordList, kind string, since time.Time) []catalog.Run {
+	return slices.DeleteFunc(records.Runs(), func(r catalog.Run) bool {
+		return r.Kind != kind || r.Started.Before(since.Truncate(time.Second))
+	})
 }
 
 // readNewest adds to f and c the backup that a restore would take, and how far captured changes continue it.
@@ -202,20 +242,14 @@ func (t Target) readNewest(ctx context.Context, f *backupFacts, newest catalog.S
 	}
 }
 
-// readReadiness adds to s and c the last answer to whether a restore would work.
-func (t Target) readReadiness(ctx context.Context, repo *repository.Repository, s *Stored, v backupVerdict,
-	r *Result) {
-	probe := diagnosis.ReadinessProbe{Repository: repo, History: &s.History}
+// readReadiness returns the last answer to whether a restore would work; see [Target.LastReadiness].
+func (t Target) readReadiness(ctx context.Context, repo *repository.Repository, h *history.History, v backupVerdict) (
+	*diagnosis.Readiness, error) {
+	probe := diagnosis.ReadinessProbe{Repository: repo, History: h}
 	if v.trustsMemberList {
-		probe = t.ReadinessProbe(ctx, repo, &s.History)
+		probe = t.ReadinessProbe(ctx, repo, h)
 	}
-
-	// After an error, a failure still counts, but a success may be outdated.
-	last, err := t.LastReadiness(ctx, probe)
-	s.Readiness = last
-	if err == nil || last.HasFailed() {
-		r.Readiness = last
-	}
+	return t.LastReadiness(ctx, probe)
 }
 
 // describeUncompared returns why a cluster that serves is not known to continue the backups that were found, or "".

@@ -54,6 +54,7 @@ func (t Target) askHead(ctx context.Context, h history.Continuity, statuses []et
 type coverage struct {
 	catalog.Moment // the last revision without a gap, and the last time at which everything was known to be stored
 
+	history *history.History // of the last pass
 	backups []catalog.Snapshot
 	newest  catalog.Snapshot
 	listed  archive.Listing // after newest
@@ -65,9 +66,9 @@ type coverage struct {
 func (t Target) cover(ctx context.Context, h *history.History, at clusterHead) (c coverage) {
 	for deadline := time.Now().Add(min(t.Capture, longestWait) + uploadTime); ; h = h.Reload(ctx) {
 		isLast := time.Now().After(deadline)
-		c.backups = h.Snaps // a store that does not answer is reported with the backups
+		c.history, c.backups = h, h.Snaps // a store that does not answer is reported with the backups
 		c.newest, _ = h.Latest()
-		c.listed = h.Changes().List(ctx, h.Lines, c.newest.Revision) // anew, because it must not be older than the head
+		c.listed = h.StoredChanges(ctx, c.newest.Revision) // if it is too old for the head, the next pass lists anew
 		if c.Moment = c.listed.Reach(c.newest); at.line == "" || at.line != c.newest.Line {
 			c.Time = h.Changes().Queue.SeenUntil(c.Moment)
 			return c
@@ -133,7 +134,7 @@ func (t Target) checkCapture(ctx context.Context, h *history.History, at cluster
 	if t.repairsOutage(r) {
 		return found
 	}
-	all := h.Changes().List(ctx, c.listed.Lines, 0)
+	all := c.history.StoredChanges(ctx, 0)
 	for _, v := range h.Changes().Trust.Views {
 		if base, isUnextended := v.FindUnextended(ctx, all, c.backups, time.Now()); isUnextended {
 			r.add(warning(ProblemUnlocked, fmt.Sprintf("in store %s, the lock of backup %s ends before the locks of the "+

@@ -107,7 +107,7 @@ func (t Target) checkOnce(ctx context.Context, wait time.Duration) (_ *Result, h
 	}
 	t.judgeRound(ctx, c, t.checkBackups(ctx, c))
 	t.checkSpool(c)
-	t.checkService(ctx, c)
+	t.checkService(c)
 	begun := time.Now()
 	switch {
 	case wait <= 0 || t.Agents == nil || t.HasNoEndpoints:

@@ -14,7 +14,7 @@ import (
 
 // findDeletion adds to the facts whether the running cluster lacks many keys that its line had. It returns what the
 // stores show.
-func (t Target) findDeletion(ctx context.Context, repo *repository.Repository, finder *history.Finder, line string,
+func (t Target) findDeletion(ctx context.Context, repo decide.Repository, finder *history.Finder, line string,
 	r *Result) *decide.Deletions {
 	history, err := decide.FindDeletions(ctx, finder, repo, line, nil)
 	keys, countErr := t.countKeys(ctx, r.Members)

@@ -82,7 +82,7 @@ func (ob *Observer) readAnnouncements(ctx context.Context, before diagnosis.Surv
 			r.Holds = h.Holds
 		}
 		if ob.stores.History != nil && ob.target.Repair == nil { // a repair is asked for, also in maintenance
-			r.Maintenance, _ = readMaintenance(ctx, ob.stores.listRecords(ctx), o.Time) // readRuns reports the stores
+			r.Maintenance, _ = readMaintenance(ctx, ob.stores.listRecords(ctx), o.Time) // checkBackups reports it
 		}
 		return
 	}
@@ -114,9 +114,7 @@ func (ob *Observer) readAnnouncements(ctx context.Context, before diagnosis.Surv
 
 // readMaintenance returns when the last announced maintenance ends, or zero without an announcement.
 func readMaintenance(ctx context.Context, records repository.RecordList, now time.Time) (time.Time, error) {
-	listed := slices.DeleteFunc(records.Runs(), func(r catalog.Run) bool {
-		return r.Kind != catalog.MaintenanceRecords || now.Sub(r.Started) > LongestMaintenance
-	})
+	listed := listedOf(records, catalog.MaintenanceRecords, now.Add(-LongestMaintenance))
 	announced, err := records.Read(ctx, listed[max(0, len(listed)-1):])
 	if len(announced) == 0 {
 		return time.Time{}, err

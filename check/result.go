@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/history"
@@ -49,11 +50,12 @@ type Result struct {
 	// IsUnrelated reports that the cluster at the endpoints shares no member and no address with its backups.
 	IsUnrelated bool `json:"-"`
 
-	round   Round
-	repo    *repository.Repository // of History
-	finder  *history.Finder        // see openFinder
-	records *repository.RecordList // see listRecords
-	gone    [][]string             // see findGoneMachines
+	round    Round
+	repo     *repository.Repository // of History
+	finder   *history.Finder        // see openFinder
+	records  *repository.RecordList // see listRecords
+	services []archive.Sighting     // see findServices
+	gone     [][]string             // see findGoneMachines
 
 	isSearchCut bool // the search for deleted keys or missed writes has failed, and can succeed later
 }

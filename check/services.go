@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/archive"
+	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 // This file finds what a rebuild can leave wrong with the service: settings that are off, and a second service.
@@ -25,26 +27,28 @@ const (
 	recentRevision = 1000 // how far back the captured changes are listed
 )
 
-// FindServices returns the recent traces of services in the stores, oldest first: captured changes or, in an idle
-// cluster, the hourly records. c has the members.
-func (t Target) FindServices(ctx context.Context, res *Result) (seen []archive.Sighting) {
+// FindServices returns the traces of services that the stores have now, oldest first. res has the members.
+func (t Target) FindServices(ctx context.Context, res *Result) []archive.Sighting {
 	repo, err := t.load(ctx, res)
 	if err != nil {
 		return nil
 	}
+	res.History.ForgetChanges()
+	return t.findServices(ctx, res.History, repo.ListRecords(ctx, time.Now().Add(-recordsSince)), res.Survey.Revision)
+}
 
-	var revision int64
-	for _, m := range res.Members {
-		revision = max(revision, m.Revision)
-	}
+// findServices returns the recent traces of services in the stores, oldest first: captured changes or, in an idle
+// cluster, the hourly records. revision is that of the running cluster, or 0.
+func (t Target) findServices(ctx context.Context, h *history.History, records repository.RecordList,
+	revision int64) (seen []archive.Sighting) {
 	if t.Capture > 0 && revision > 0 {
-		listed := repo.Changes().List(ctx, res.History.Lines, max(0, revision-recentRevision))
-		seen = listed.FindMachines(ctx, time.Now().Add(-changesSince))
+		seen = h.StoredChanges(ctx, max(0, revision-recentRevision)).FindMachines(ctx, time.Now().Add(-changesSince))
 	}
 
 	if len(seen) == 0 {
-		records, _ := repo.RunsOf(ctx, catalog.WatchRecords, time.Now().Add(-recordsSince)) // check reports such a store
-		for _, r := range records {
+		listed := listedOf(records, catalog.WatchRecords, time.Now().Add(-recordsSince))
+		hourly, _ := records.Read(ctx, listed) // check reports such a store
+		for _, r := range hourly {
 			seen = append(seen, archive.Sighting{Machine: r.Host, Time: r.Started})
 		}
 	}
@@ -81,7 +85,7 @@ func findConcurrentServices(seen []archive.Sighting) (first, second string) {
 }
 
 // checkService adds the problems of the service's set-up.
-func (t Target) checkService(ctx context.Context, r *Result) {
+func (t Target) checkService(r *Result) {
 	if len(t.AwaitedFiles) > 0 {
 		r.warn(switchedOff, "alerts or heartbeats are not sent without "+strings.Join(t.AwaitedFiles, ", "),
 			message.Run("check", t.Name).After("put each file back, so that the service can read it"))
@@ -92,23 +96,14 @@ func (t Target) checkService(ctx context.Context, r *Result) {
 				"its section, supply its secret, and restart the service; or delete the comment to give it up"))
 	}
 
-	isInHurry := t.Repair != nil || len(r.Facts.Stores.Unseen) > 0 // a silent store would be waited for again
-	if isInHurry {
-		return
-	}
-
-	if t.HasOneService {
-		t.checkRivals(ctx, r)
+	if len(r.services) > 0 {
+		t.checkRivals(r)
 	}
 }
 
 // checkRivals warns if the services of two machines work for the cluster.
-func (t Target) checkRivals(ctx context.Context, r *Result) {
-	seen := t.FindServices(ctx, r)
-	if len(seen) == 0 {
-		return
-	}
-	if first, second := findConcurrentServices(sinceLastChoice(r.History.Lines, seen)); first != "" {
+func (t Target) checkRivals(r *Result) {
+	if first, second := findConcurrentServices(sinceLastChoice(r.History.Lines, r.services)); first != "" {
 		r.warn(twoServices, "the services on "+first+" and "+second+" both work for this cluster, and send each alert twice",
 			message.Run("check", t.Name).After("stop one of them, as with systemctl disable --now requorum"))
 	}

@@ -25,7 +25,7 @@ func TestFindRivals(t *testing.T) {
 
 func TestSwitchedOffIsAProblem(t *testing.T) {
 	var result Result
-	Target{Name: "dcs", SwitchedOff: []string{"alerts"}}.checkService(t.Context(), &result)
+	Target{Name: "dcs", SwitchedOff: []string{"alerts"}}.checkService(&result)
 	if result.finish(""); result.OK || result.Problems[0].Name != switchedOff {
 		t.Errorf("got %+v", result)
 	}
