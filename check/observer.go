@@ -60,7 +60,7 @@ func (ob *Observer) Gather(ctx context.Context) (Round, error) {
 	if ob.client != nil {
 		o = ob.survey(ctx)
 	}
-	if ctx.Err() != nil {
+	if ctx.Err() != nil && (o.IsCut || ob.series == nil) { // late hashes must not hide the answers from a series
 		return Round{}, context.Cause(ctx)
 	}
 

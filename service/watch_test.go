@@ -53,8 +53,8 @@ func TestLostQuorumDuringRestore(t *testing.T) {
 	work := clusterWork{lineEnds: new(atomic.Pointer[lineEnds]), histories: &historyCache{backups: repo},
 		program: program{Log: slog.New(slog.DiscardHandler)}, progress: newRunProgress(),
 		Config: &config.Cluster{Name: "dcs"}, Check: target, Repository: repo,
-		leaderless: new(atomic.Pointer[[]message.Finding]),
-		Agents:     func() ([]agents.Configured, error) { return nil, nil }}
+		leaderless: new(atomic.Pointer[[]message.Finding]), wentBack: new(atomic.Bool),
+		Agents: func() ([]agents.Configured, error) { return nil, nil }}
 	advice := func() (byCheck, byServe string) {
 		t.Helper()
 		c, err := check.Run(t.Context(), target, 0)
