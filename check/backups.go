@@ -58,7 +58,7 @@ func (t Target) checkBackups(ctx context.Context, r *Result) (refusals []message
 
 	isOwnCluster := v.searchesUnsettled && v.trustsMemberList && finder.Unlisted() == nil
 	if isOwnCluster && f.hasSpool && t.Repair == nil { // the remedy of a repair meets the rules themselves
-		refusals = forecast(ctx, restore.Forecast{Cluster: t.Name, Members: t.Members, Finder: finder,
+		refusals = r.forecast(ctx, restore.Forecast{Cluster: t.Name, Members: t.Members, Finder: finder,
 			Repository: listedRepository{repo, records}, Restores: runs.restores, Deletions: f.deletions}, f.stored.Readiness)
 	}
 	r.add(f.stored.Judge(r.Cluster, now, t.Objectives)...)

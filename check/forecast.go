@@ -4,6 +4,7 @@ package check
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage"
 )
 
 // reportedBy has the rules that a forecast applies, each with the problems that report the cause of its refusal.
@@ -32,8 +34,11 @@ var reportedBy = map[message.Code][]message.Code{
 
 // forecast returns why a restore would refuse now. That replaces what the last attempt has stored of the same rules, so
 // that an acknowledgement counts at once.
-func forecast(ctx context.Context, f restore.Forecast, last *diagnosis.Readiness) []message.Finding {
+func (r *Result) forecast(ctx context.Context, f restore.Forecast, last *diagnosis.Readiness) []message.Finding {
 	refusals, err := f.Refusals(ctx)
+	if errors.Is(err, storage.ErrDenied) {
+		r.addUnseen("whether a restore would stop and ask", ", because these credentials may not read the data")
+	}
 	if err != nil { // the checks of the backups report it
 		return nil
 	}

@@ -62,8 +62,7 @@ func TestCheckAndServeWithoutTheRightToRead(t *testing.T) {
 		r = s.run("check", "dcs", "--spool-dir", t.TempDir(), "--allow-tmpfs-spool")
 		return strings.Contains(r.Stdout, "no unsaved changes")
 	})
-	t.Log(r)
-	r.Exits(t, command.ExitOK)
+	mustLack(t, r.Exits(t, command.ExitOK), "a restore would stop and ask:")
 
 	for range 2 { // the problems of a run are reported after it has ended
 		before := denied.Load()

@@ -316,7 +316,7 @@ sed -i "s|^\( *\)start: .*|&\n\1stop: kill \$($find)\n\1status: $find|" requorum
 	const findEtcd = ` >shown; cat shown
 grep -q 'ready to serve' one.requorum/start.log; grep -q "(pid $(pgrep -x etcd))" shown`
 
-	inPrivate(t, restart+restore+findEtcd).
+	inPrivate(t, restart+restore+" -v"+findEtcd).
 		Exits(t, command.ExitOK, "then took a new backup", "/one.requorum/start.log")
 	inPrivate(t, restart+addCommands+restore).
 		Exits(t, command.ExitError, "nothing was changed", "stop commands do not find it")

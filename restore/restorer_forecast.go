@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore/hostapi"
+	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -25,11 +26,15 @@ type Forecast struct {
 	Deletions  *decide.Deletions // of the running line, or nil
 }
 
-// Refusals returns the result of [decide.Foresee]. The error is why no state to restore was found.
+// Refusals returns the result of [decide.Foresee]. The error is why no state to restore was found, or why this caller
+// may not read it.
 func (f Forecast) Refusals(ctx context.Context) ([]message.Finding, error) {
 	point, refusal := f.Finder.Resolve(ctx, history.Request{Replaces: true})
 	if refusal != nil && (point.Source == nil || !errors.As(refusal, new(agents.Refusal))) {
 		return nil, refusal
+	}
+	if errors.Is(point.Break.Err, storage.ErrDenied) { // the user who restores has other rights
+		return nil, point.Break.Err
 	}
 
 	o := Options{Cluster: f.Cluster, Repository: f.Repository,
