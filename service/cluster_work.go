@@ -109,7 +109,6 @@ func (cw clusterWork) serviceCluster(cfg *config.Config) (clusterJobs, error) {
 		Readiness: func(ctx context.Context, h *history.History) (*diagnosis.Readiness, error) {
 			return cw.Check.LastReadiness(ctx, cw.Check.ReadinessProbe(ctx, repo, h))
 		},
-		RPO:  time.Duration(cl.Objectives.RPO),
 		Name: cl.Name, Settings: settings, Repository: repo, Jobs: jobs,
 		Jitter: time.Duration(cl.Schedules.Jitter), Deadline: time.Duration(cl.Schedules.Deadline),
 		Interval: cw.interval,

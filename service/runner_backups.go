@@ -278,12 +278,10 @@ func (cr *clusterRunner) readStores(ctx context.Context, c clusterJobs,
 	h := history.Load(list, c.Repository)
 	h.Warn(cr.service.options.Log.With("cluster", c.Name))
 	stored.History = *check.Readable(list, c.Repository, h)
-	since := cr.service.options.Now().Add(-historyHours * time.Hour)
+	since := cr.service.options.Now().Add(-week)
 	records := h.Records(list, since)
 	runs := records.Runs()
-	if records.Covers(since) {
-		stored.Hours = NewHistory(runs, cr.service.options.Now())
-	}
+	stored.hasRecords = records.Covers(since)
 	stored.readRestores(list, c, runs, old)
 	for _, r := range runs {
 		if isFailure(r) {
@@ -328,7 +326,7 @@ func (s *Stored) readRestores(ctx context.Context, c clusterJobs, recent []catal
 			s.restores.recent = append(s.restores.recent, catalog.RunKey(r))
 		}
 	}
-	if old != nil && old.VerdictsErr == nil && s.Hours != nil {
+	if old != nil && old.VerdictsErr == nil && s.hasRecords {
 		isOpen := func(r catalog.Run) bool { return r.Acknowledged == nil && c.Unproven != nil && c.Unproven(r) }
 		isSame := old.restores.settings == c.Settings && slices.Equal(old.restores.recent, s.restores.recent)
 		if isSame && s.begun.Sub(old.restores.at) < archive.MaxCacheAge && !slices.ContainsFunc(old.Restores, isOpen) {

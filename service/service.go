@@ -77,8 +77,6 @@ type clusterJobs struct {
 	// result is valid beside an error, but a newer one can exist. The function can be nil.
 	Readiness func(ctx context.Context, h *history.History) (*diagnosis.Readiness, error)
 
-	RPO time.Duration // the objective, for the page; 0 without one
-
 	// List, Schedules and Check return what the commands with these names print as JSON.
 	List      func(ctx context.Context) (any, error)
 	Schedules func(ctx context.Context, next int) (any, error)

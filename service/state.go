@@ -139,7 +139,7 @@ type Stored struct {
 	failures []catalog.Run // of the last days in the stores that answered, without their errors
 	Drill    *LastDrill    // the newest that proved a restore, or nil
 
-	Hours      *History          // nil: unknown
+	hasRecords bool              // every store has listed its records of the last week
 	Agents     []AgentState      // in the newest backup; nil: unknown, or no agent is configured
 	newest     string            // the backup of Agents
 	protection map[string]string // by store: whether it refuses deletion
