@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/decide"
-	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/diagnosis"
+	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore/hostapi"
 	"github.com/requorum/requorum/storage/catalog"

@@ -127,7 +127,7 @@ func (p *proof) isComparable() bool { return p.done.Revision > 0 && p.whyIncompa
 func (p *proof) whyIncomparable() string {
 	last, known := p.base.primary()
 	leader, seen := string(p.now.scope.value("leader")), p.release.primary != "" // else an earlier call ended the hold
-	unseen := slices.IndexFunc(p.now.answers, func(w answer) bool { // the leader lacks none of its own rows
+	unseen := slices.IndexFunc(p.now.answers, func(w answer) bool {              // the leader lacks none of its own rows
 		return p.base.Holds && w.name != leader && !p.release.hasSeen(w.base)
 	})
 	history := p.now.scope.history()
