@@ -48,6 +48,7 @@ type Config struct {
 	bad    map[string]bool // keys whose values did not decode
 	absent Problems        // the files that do not exist; see LoadTolerant
 	source *yaml.Node
+	sum    string // see FileSum
 }
 
 // Connection is how to reach an etcd.

@@ -3,6 +3,7 @@ package config
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/setting"
 )
@@ -73,10 +75,24 @@ func load(file string, lookup func(string) (string, bool), how strictness) (*Con
 	}
 	c, err := parse(file, data, lookup, how)
 	if c != nil {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() { // a pipe cannot be read again
+			c.sum = sumOf(data)
+		}
 		c.warnInline(f)
 	}
 	return c, err
 }
+
+// FileSum returns the SHA-256 of the file as it was loaded, or "" if the configuration is not from a regular file.
+func (c *Config) FileSum() string { return c.sum }
+
+// ReadFileSum returns the [Config.FileSum] that a file would have now.
+func ReadFileSum(file string) (string, error) {
+	data, err := disk.ReadFile(file)
+	return sumOf(data), err
+}
+
+func sumOf(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
 
 // warnInline warns of secrets in a file that every user of the machine can read.
 func (c *Config) warnInline(f *os.File) {

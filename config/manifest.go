@@ -148,6 +148,13 @@ func (s *storedConfig) written(n *yaml.Node, t reflect.Type, key string, keep fu
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
+	if n.Kind == yaml.ScalarNode && t.Kind() == reflect.Struct {
+		for _, f := range fields(t) {
+			if f.short && f.typ == reflect.TypeFor[Secret]() {
+				n = expandShort(n, f)
+			}
+		}
+	}
 	switch {
 	case t == reflect.TypeFor[Secret]():
 		if !soleVariable.MatchString(n.Value) {

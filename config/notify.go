@@ -40,7 +40,7 @@ func (r Receiver) Kind() string {
 
 // SecretURL is a URL that contains a secret.
 type SecretURL struct {
-	URL     Secret `yaml:"url"`
+	URL     Secret `yaml:"url" short:"true"`
 	URLFile File   `yaml:"url_file"`
 }
 

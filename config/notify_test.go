@@ -3,9 +3,12 @@ package config
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/requorum/requorum/internal/etcdtest/schematest"
 )
 
 func TestNotifyProblems(t *testing.T) {
@@ -83,5 +86,34 @@ func TestNotifySecrets(t *testing.T) {
 	raw, err := c.Sanitized("dcs")
 	if err != nil || strings.Contains(string(raw), "XXXX") || !strings.Contains(string(raw), "notify.to[2].slack.url") {
 		t.Errorf("a manifest keeps %s, %v", raw, err)
+	}
+}
+
+// A URL in the place of its mapping is as secret as the key url.
+func TestURLAlone(t *testing.T) {
+	const secret = "https://h/T0000-XXXX"
+	text := strings.Replace(small, "    stores: [main]", "    stores: [main]\n    heartbeat: "+secret, 1) +
+		"notify: {to: [webhook: " + secret + ", slack: '${CHAT}']}\n"
+	c, err := Parse("requorum.yaml", []byte(text), env(map[string]string{"CHAT": secret}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := schematest.Check([]byte(text)); err != nil {
+		t.Error(err)
+	}
+	for _, u := range []SecretURL{*c.Clusters["dcs"].Heartbeat, c.Notify.To[0].Webhook.SecretURL, *c.Notify.To[1].Slack} {
+		if got, err := u.Read(); got != secret || err != nil {
+			t.Errorf("a URL is %q, %v", got, err)
+		}
+	}
+
+	raw, err := c.Sanitized("dcs")
+	if err != nil || strings.Contains(string(raw), "XXXX") || !strings.Contains(string(raw), "${CHAT}") {
+		t.Fatalf("a manifest keeps %s, %v", raw, err)
+	}
+	_, missing, err := FromManifest(raw)
+	want := []string{"clusters.dcs.heartbeat.url", "notify.to[0].webhook.url"}
+	if err != nil || !slices.Equal(missing, want) {
+		t.Errorf("a recovered configuration lacks %q, %v", missing, err)
 	}
 }

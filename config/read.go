@@ -323,16 +323,18 @@ func (r *reader) pairs(n *yaml.Node, key string, visit func(name string, k, valu
 	}
 }
 
+// expandShort returns the mapping that a scalar stands for.
+func expandShort(n *yaml.Node, short field) *yaml.Node {
+	name := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: short.name, Line: n.Line, Column: n.Column}
+	return &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map", Content: []*yaml.Node{name, n}, Line: n.Line,
+		Column: n.Column}
+}
+
 // mapping returns a mapping with the known keys. Missing and invalid keys have their defaults.
 func (r *reader) mapping(place, n *yaml.Node, key string, t reflect.Type) *yaml.Node {
-	known := fields(t)
-	if n.Kind == yaml.ScalarNode && n.Tag == "!!str" {
-		if i := slices.IndexFunc(known, func(f field) bool { return f.short }); i >= 0 {
-			name := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: known[i].name, Line: n.Line,
-				Column: n.Column}
-			n = &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map", Content: []*yaml.Node{name, n}, Line: n.Line,
-				Column: n.Column}
-		}
+	known, isString := fields(t), n.Kind == yaml.ScalarNode && n.Tag == "!!str"
+	if i := slices.IndexFunc(known, func(f field) bool { return f.short }); i >= 0 && isString {
+		n = expandShort(n, known[i])
 	}
 	if n.Kind != yaml.MappingNode {
 		r.wrongType(place, n, key, t)
