@@ -22,6 +22,8 @@ type ProbedReceiver struct {
 	OK       bool   `json:"ok"`
 	Error    string `json:"error"`    // why the receiver did not accept the message
 	Response string `json:"response"` // status and body, if an HTTP receiver accepted it
+	// Reload is [Notices.Reload]: until then, the receiver may get no alerts.
+	Reload string `json:"reload,omitempty"`
 }
 
 // ProbeReceivers sends a test message to every receiver of a configuration. If one does not accept it, the results are
@@ -51,8 +53,9 @@ func ProbeReceivers(ctx context.Context, cfg *config.Config) ([]ProbedReceiver, 
 		return nil, context.Cause(ctx)
 	}
 
-	failures := 0
-	for _, r := range results {
+	failures, reload := 0, FindNotices(cfg).Reload
+	for i, r := range results {
+		results[i].Reload = reload
 		if !r.OK {
 			failures++
 		}

@@ -73,6 +73,7 @@ func newProgram(o Options) program {
 type server struct {
 	program
 	started *config.Config // the configuration at the start
+	loaded  *loadedConfig
 	service *service
 	events  *events
 	renewal *renewal                        // only supervise uses it
@@ -100,7 +101,10 @@ func (p program) run(ctx context.Context) error {
 		Host: p.Host, Version: p.Version, Events: s.events, Log: p.Log,
 	})
 	s.events.service = s.service
-	api := api{Service: s.service, Metrics: s.events.metrics.Handler(), Token: cfg.Serve.Bearer()}
+	s.loaded = newLoadedConfig(cfg, p.Log)
+	defer s.loaded.close()
+	api := api{Service: s.service, Metrics: s.loaded.recordScrapes(s.events.metrics.Handler()), Token: cfg.Serve.Bearer(),
+		Notices: func() []string { return s.loaded.notices().Lines() }}
 	stopHTTP, err := listen(ctx, cfg.Serve, api.Handler(), p.Log)
 	if err != nil {
 		return err
@@ -112,7 +116,7 @@ func (p program) run(ctx context.Context) error {
 	defer stopNotifications()
 	var runs, notifier sync.WaitGroup
 	runs.Go(func() { s.service.Run(ctx, clusters) })
-	runs.Go(func() { s.sweepRegularly(ctx, string(cfg.SpoolDir)) })
+	runs.Go(func() { s.sweepRegularly(ctx) })
 	runs.Go(func() { s.deliverRegularly(ctx) })
 	notifier.Go(func() { s.events.notifier.Run(notifications) })
 	s.supervise(ctx)
@@ -157,6 +161,7 @@ func (s *server) supervise(ctx context.Context) {
 			manager.ready()
 		case <-files.C:
 			s.renew(ctx)
+			s.loaded.compareFile()
 		case <-s.BackUp:
 			for name := range s.renewal.cfg.Clusters {
 				if err := s.service.Demand(name); err != nil {
@@ -189,6 +194,7 @@ func (s *server) reload(ctx context.Context) {
 	}
 	s.service.Clear("reload")
 	s.renewal = files
+	s.loaded.set(cfg)
 	before := s.started.Serve
 	// These settings apply immediately.
 	before.Watch, before.RunsAtOnce, before.Grace = cfg.Serve.Watch, cfg.Serve.RunsAtOnce, cfg.Serve.Grace
@@ -279,8 +285,8 @@ func newElector(e *config.Election, host string, log *slog.Logger) elector {
 // sweepEvery is the interval in which serve sweeps the spool.
 const sweepEvery = time.Minute
 
-// sweepRegularly sweeps the spool until ctx ends.
-func (s *server) sweepRegularly(ctx context.Context, dir string) {
+// sweepRegularly sweeps the spool of the configuration in use, until ctx ends.
+func (s *server) sweepRegularly(ctx context.Context) {
 	tick := time.NewTicker(sweepEvery)
 	defer tick.Stop()
 	for {
@@ -288,7 +294,7 @@ func (s *server) sweepRegularly(ctx context.Context, dir string) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			s.Session.Sweep(ctx, dir)
+			s.Session.Sweep(ctx, s.loaded.spoolDir())
 		}
 	}
 }

@@ -496,8 +496,7 @@ func (n *Notifier) deliver(
 // that has accepted the message, as one line without secrets.
 func Test(ctx context.Context, r Receiver, host string, now time.Time) (response string, err error) {
 	m := Message{ID: rand.Text(), Time: now.UTC(), Host: host, Problems: []Entry{}, Recovered: []Entry{},
-		News: []News{{Name: "test", Time: now.UTC(), What: "this is a test message: problems will reach this " +
-			"receiver"}}}
+		News: []News{{Name: "test", Time: now.UTC(), What: "this is a test message: no action is needed"}}}
 	m.describe()
 	return send(ctx, r, m)
 }

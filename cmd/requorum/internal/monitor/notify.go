@@ -19,7 +19,8 @@ func NewNotifyCommand(env *wiring.Env) *cobra.Command {
 		Short: "Send a test message to every receiver",
 		Long: `Sends one message to every receiver in "notify.to" of the configuration, and prints which of them accepted
 it, with their responses. The message reports no problem, so that it opens no incident. Heartbeats are not called,
-because a call means that a backup succeeded.
+because a call means that a backup succeeded. If the service on this machine has not loaded the present file, the
+command names the way to reload it.
 
 The exit code is 0 if all receivers accepted the message, 3 if only some did, and 1 if none did.`,
 		Args: env.ExactArgs(),
@@ -52,5 +53,9 @@ func testReceivers(ctx context.Context, env *wiring.Env) error {
 		}
 		rows = append(rows, []string{r.Receiver, r.Kind, text})
 	}
-	return errors.Join(env.Table([]string{"RECEIVER", "KIND", "RESULT"}, rows), err)
+	err = errors.Join(env.Table([]string{"RECEIVER", "KIND", "RESULT"}, rows), err)
+	for _, line := range service.FindNotices(cfg).Lines() {
+		env.PrintNote("%s", line)
+	}
+	return err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/service"
 	"github.com/requorum/requorum/setup"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -59,6 +60,7 @@ type checkedConfig struct {
 	OK        bool                   `json:"ok"`
 	Problems  config.Problems        `json:"problems"`
 	Readiness []*diagnosis.Readiness `json:"readiness"`
+	service.Notices
 }
 
 func runConfigCheck(ctx context.Context, env *wiring.Env, depth setup.CheckDepth) error {
@@ -75,8 +77,16 @@ func runConfigCheck(ctx context.Context, env *wiring.Env, depth setup.CheckDepth
 		return err
 	}
 
+	var notices service.Notices
+	if r.Config != nil && len(r.Problems) == 0 && depth != setup.CheckStores {
+		notices = service.FindNotices(r.Config)
+	}
+	for _, line := range notices.Lines() {
+		env.PrintRoutine("%s", line)
+	}
+
 	if env.JSON() {
-		err := env.PrintJSON(checkedConfig{File: path, OK: len(r.Problems) == 0,
+		err := env.PrintJSON(checkedConfig{File: path, OK: len(r.Problems) == 0, Notices: notices,
 			Problems: append(config.Problems{}, r.Problems...), Readiness: append([]*diagnosis.Readiness{}, r.Readiness...)})
 		if err != nil {
 			return err
