@@ -177,6 +177,8 @@ func addHostProblems(m *decide.Machine, member hostapi.Member, s hostapi.State, 
 		switch {
 		case p.Check == decide.OwnerCheck && matters:
 			m.Settings = append(m.Settings, p.Detail)
+		case p.Check == hostapi.LockCheck:
+			m.Locked, m.IsLockShared = p.Detail, p.Warn
 		case p.Check == decide.BootCheck:
 			m.Enable = message.QuoteCommand("systemctl", "enable", member.Service.Systemd)
 		case p.Warn && p.Check == hostapi.ServiceCheck && member.Service.Start != "":

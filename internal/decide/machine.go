@@ -28,6 +28,10 @@ type Machine struct {
 	ForcesNewCluster string
 	// TakenPort describes another program that listens on a port of the stopped etcd, or is "".
 	TakenPort string
+	// Locked describes another program that holds the lock of the database, or is "". IsLockShared means that it only
+	// reads, which keeps etcd from starting, but not a restore from replacing the file.
+	Locked       string
+	IsLockShared bool
 	// StartWarnings are what speaks against the member's start command, although it would work.
 	StartWarnings []string
 	// Enable is the command after which etcd starts at a boot, or "" if it does already.

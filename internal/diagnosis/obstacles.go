@@ -100,6 +100,11 @@ func (c *cluster) findObstaclesOf(m Member) (causes []Cause) {
 	}
 
 	death := c.deathOf(m)
+	isHeldUp := !machine.IsLockShared || machine.Running || death != nil
+	if machine.Locked != "" && isHeldUp && m.Answer != Serves && m.Answer != NoLeader {
+		add(StartFails, "the etcd of "+where+" cannot start: "+machine.Locked,
+			c.byHand("do not restore; end that process there, or wait until it has ended"))
+	}
 	if blamesMachine(death, m.Disk) && len(causes) == 0 {
 		step := "remove this cause there"
 		if machine.Running { // its service may wait for minutes before the next attempt

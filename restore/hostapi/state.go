@@ -195,6 +195,7 @@ type Problem struct {
 const (
 	DataDirCheck     message.Code = "data dir"
 	FlagsCheck       message.Code = "flags"
+	LockCheck        message.Code = "database lock"
 	PermissionsCheck message.Code = "permissions"
 	ProgramCheck     message.Code = "program"
 	ServiceCheck     message.Code = "service"

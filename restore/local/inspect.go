@@ -156,6 +156,7 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *hostapi.State)
 	if p.checkDB(p.unitDir()) == nil {
 		s.Listed, s.Learners = readMembers(p.dbPath(p.unitDir()))
 	}
+	s.Problems = append(s.Problems, p.checkDatabaseLock(s.Running)...)
 	o := p.service().forecast(ctx)
 	s.Problems = append(s.Problems, o.Problems...)
 	s.Problems = append(s.Problems, p.checkOwnerOfData(o.Owner)...)
@@ -196,6 +197,25 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *hostapi.State)
 		s.Problems = append(s.Problems, p.compareWithMember(s.Flags, s.Ports)...)
 		s.Problems = append(s.Problems, checkTLSFiles(reader, s.Flags, h.now())...)
 	}
+}
+
+// checkDatabaseLock finds other programs that hold the lock of the database, for which etcd waits at its start. A
+// reader is not in the way of a restore, and requorum itself reads only for a moment.
+func (d *memberDirs) checkDatabaseLock(running []hostapi.Process) []hostapi.Problem {
+	db := d.dbPath(d.unitDir())
+	holders, isExclusive, _ := machine.FindLockHolders(db, running) // findUse has listed the processes before
+	var names []string
+	for _, p := range holders {
+		if isExclusive || !strings.HasPrefix(p.Command, "requorum") {
+			names = append(names, fmt.Sprintf("process %d (%s)", p.PID, message.SafeLine(p.Command)))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	found := problem(hostapi.LockCheck, "%s is locked by %s", db, strings.Join(names, " and "))
+	found.Warn = !isExclusive
+	return []hostapi.Problem{found}
 }
 
 // checkStopFinds reports that a stop would miss the etcd that runs, as the status of the service has.

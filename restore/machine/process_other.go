@@ -52,6 +52,11 @@ func FindOpeners(string) ([]hostapi.Process, error) { return nil, nil }
 // FindDatabaseWriters returns the other processes that have a database in dir open for writing.
 func FindDatabaseWriters(string) ([]hostapi.Process, error) { return nil, nil }
 
+// FindLockHolders finds no processes, because only Linux shows them.
+func FindLockHolders(string, []hostapi.Process) (holders []hostapi.Process, isExclusive bool, err error) {
+	return nil, false, nil
+}
+
 // OpenFiles finds no files, because only Linux lists them.
 func OpenFiles(int, func(fd, target string) bool) {}
 
