@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/kube"
+	"github.com/requorum/requorum/internal/timeout"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -108,15 +110,43 @@ func containersOf(id ObjectID) (all []ObjectID) {
 	return all
 }
 
-// findPast returns the last state before the last deletion of the object that q names began. If only an earlier state
-// is known, the error is an [agents.Refusal]. With OrChange, a later change counts instead.
-func (r *ObjectReader) findPast(ctx context.Context, q target) (Past, error) {
-	var last int64
-	var warnings []string
-	var later ObjectChange
-	if _, err := r.Live(ctx); err != nil {
-		warnings = []string{"etcd cannot be read, so a recent deletion may be missed"}
+// The limits of [ObjectReader.awaitCapture].
+const (
+	uploadTime     = 2 * time.Second // that the service gets for storing its changes
+	maxCaptureWait = time.Minute
+)
+
+// awaitCapture waits until the stores can have a deletion from just before the command, and lists them again. It waits
+// only if etcd cannot be read, and then returns a warning. No state must have been read before.
+func (r *ObjectReader) awaitCapture(ctx context.Context) (warnings []string, _ error) {
+	if _, err := r.Live(ctx); err == nil {
+		return nil, nil
 	}
+
+	interval := time.Duration(r.cluster.Settings.Capture)
+	if r.cluster.IsByFlags() { // the interval of the service is unknown
+		interval = time.Duration(config.DefaultCapture)
+	}
+	if interval > 0 && len(r.Snaps) > 0 {
+		if wait := time.Until(r.Now.Add(min(interval+uploadTime, maxCaptureWait))); wait > 0 {
+			r.Say("waiting %s, so that the last changes are stored", wait.Round(time.Second))
+			if err := timeout.Sleep(ctx, wait); err != nil {
+				return nil, err
+			}
+		}
+		if h := history.Load(ctx, r.Backups); h.Unlisted() == nil {
+			r.History, r.Now = h, time.Now()
+		}
+	}
+	return []string{"etcd cannot be read, so a recent deletion may be missed"}, nil
+}
+
+// findPast returns the last state before the last deletion of the object that q names began. If only an earlier state
+// is known, the error is an [agents.Refusal]. With OrChange, a later change counts instead. The warnings are those
+// of [ObjectReader.awaitCapture].
+func (r *ObjectReader) findPast(ctx context.Context, q target, warnings []string) (Past, error) {
+	var last int64
+	var later ObjectChange
 	for _, since := range windows {
 		first, err := r.FirstChange(ctx, since)
 		if err != nil {

@@ -72,7 +72,7 @@ func RestoreKeys(ctx context.Context, c *cluster.Cluster, r KeysRequest, op Keys
 	run := &keysRun{KeysRequest: r, cluster: c, client: client}
 	point, err := run.openPast(ctx)
 	if err != nil {
-		return nil, err
+		return nil, run.offerFirstBackup(ctx, err)
 	}
 	defer run.finder.Close()
 

@@ -129,11 +129,17 @@ func (r ObjectsRequest) findPast(ctx context.Context, reader *ObjectReader) (pas
 	if reader.undo != "" {
 		return reader.savedPast(ctx, points[0])
 	}
+	var warnings []string
+	if r.At == "" {
+		if warnings, err = reader.awaitCapture(ctx); err != nil {
+			return past, err
+		}
+	}
 	find := func(t target) (Past, error) {
 		if r.At != "" {
 			return reader.pastAt(ctx, t, points[0])
 		}
-		return reader.findPast(ctx, t)
+		return reader.findPast(ctx, t, warnings)
 	}
 
 	var noRelease error
