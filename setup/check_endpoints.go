@@ -118,8 +118,13 @@ func (c clusterProbe) probeIdentity(ctx context.Context) (problems []config.Prob
 	if h.LinesErr != nil && h.HoldsErr == nil { // probeStore reports a store that is unreachable
 		problems = append(problems, c.problem("", "backups can fail: "+h.LinesErr.Error(), ""))
 	}
-	if _, err := repo.ForWriting(ctx); errors.Is(err, repository.ErrPlainText) { // it can be meant only for restores
-		c.warn("backups of %s are refused: %v; set recipients, or unencrypted: true", c.Name, err)
+	if _, err := repo.ForWriting(ctx); errors.Is(err, repository.ErrPlainText) {
+		const advice = "set recipients, or unencrypted: true"
+		if len(h.Snaps) > 0 { // the configuration can be meant only for restores
+			c.warn("backups of %s are refused: %v; %s", c.Name, err, advice)
+		} else {
+			problems = append(problems, c.problem("", "backups are refused: "+err.Error(), advice))
+		}
 	}
 	for _, f := range c.CompareRunning(ctx, h) {
 		if f.Kind == history.MismatchMixedUp {

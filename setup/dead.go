@@ -93,7 +93,7 @@ func inspectDead(ctx context.Context, f config.Flags, o inspectOptions) (*FoundC
 	c.readAgents(ctx, files, wal, servers)
 
 	f.Endpoints = c.members[here].ClientURLs
-	if len(f.Endpoints) == 0 || own.Service.Kind().Properties().HasDockerNetwork {
+	if len(f.Endpoints) == 0 || near.clientURLOf(own) != "" || own.Service.Kind().Properties().HasDockerNetwork {
 		f.Endpoints = near.endpointsOf(own)
 	}
 	f.Stores = []string{"file:///"} // it is not opened

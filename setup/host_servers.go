@@ -22,6 +22,8 @@ import (
 type hostServers struct {
 	servers    []local.Server
 	containers map[string]Container // by name
+	// listening has, by the data dir, where a server listens if its advertised URLs lead nowhere.
+	listening map[string]string
 }
 
 // findLocalServers returns the servers that find returns. Those of an engine elsewhere count only if there are no
@@ -31,7 +33,12 @@ func findLocalServers(ctx context.Context, find func(context.Context) ([]local.S
 	if err != nil {
 		return hostServers{}, err
 	}
-	m := hostServers{servers: servers}
+	m := hostServers{servers: servers, listening: map[string]string{}}
+	for _, s := range servers {
+		if u := findListeningURL(ctx, s); u != "" {
+			m.listening[s.Flags.DataDir] = u
+		}
+	}
 	if m.containers, err = describeContainers(ctx, servers); err != nil {
 		return m, err
 	}
@@ -46,13 +53,21 @@ func (h hostServers) containerOf(s local.Server) Container { return h.containers
 
 // endpointOf returns what the operator gives as --endpoints to choose a server.
 func (h hostServers) endpointOf(s local.Server) string {
-	return cmp.Or(h.containerOf(s).Endpoint, clientURLs(s)[0])
+	return cmp.Or(h.containerOf(s).Endpoint, h.clientURLOf(s), clientURLs(s)[0])
+}
+
+// clientURLOf returns the URL that replaces those which a server advertises, or "".
+func (h hostServers) clientURLOf(s local.Server) string {
+	if isContainer(s) || s.Flags == nil {
+		return h.containerOf(s).ClientURL
+	}
+	return h.listening[s.Flags.DataDir]
 }
 
 // endpointsOf returns the URLs at which a server is asked.
 func (h hostServers) endpointsOf(s local.Server) []string {
-	if c := h.containerOf(s); c.ClientURL != "" {
-		return []string{c.ClientURL}
+	if u := h.clientURLOf(s); u != "" {
+		return []string{u}
 	}
 	return clientURLs(s)
 }
@@ -95,7 +110,7 @@ func (h hostServers) around(names []string) hostServers {
 			others = append(others, s)
 		}
 	}
-	return hostServers{append(named, others...), h.containers}
+	return hostServers{append(named, others...), h.containers, h.listening}
 }
 
 // assign records which server a member is, and reports whether there is one.
@@ -109,8 +124,9 @@ func (h hostServers) assign(m *foundMember) bool {
 
 func (h hostServers) assignTo(m *foundMember, s local.Server) {
 	m.runBy(s)
-	if m.container = h.containerOf(s); m.container.ClientURL != "" {
-		m.ClientURLs = append([]string{m.container.ClientURL}, m.ClientURLs...)
+	m.container = h.containerOf(s)
+	if u := h.clientURLOf(s); u != "" {
+		m.ClientURLs = append([]string{u}, m.ClientURLs...)
 	}
 }
 
@@ -154,13 +170,13 @@ func (c *FoundCluster) noteMissingContainers() {
 	}
 }
 
-// withClientURLs returns the servers as if each container advertised its client URL, too.
+// withClientURLs returns the servers as if each advertised its [hostServers.clientURLOf], too.
 func (h hostServers) withClientURLs() []local.Server {
 	servers := slices.Clone(h.servers)
 	for i, s := range servers {
-		if c := h.containerOf(s); c.ClientURL != "" {
+		if u := h.clientURLOf(s); u != "" {
 			flags := *s.Flags
-			flags.AdvertiseClient, servers[i].Flags = append(clientURLs(s), c.ClientURL), &flags
+			flags.AdvertiseClient, servers[i].Flags = append(clientURLs(s), u), &flags
 		}
 	}
 	return servers

@@ -32,6 +32,8 @@ type InitRequest struct {
 	SSHUser     string              // see [Search]
 	Cron        bool                // cron takes the backups, and no service
 	DailyCheck  bool                // enable the daily check without a question
+	// ShareSecrets saves the credentials of this shell also without a service or cron.
+	ShareSecrets bool
 
 	IsInteractive bool // the operator can answer [InitQuestions.Confirm]
 	IsBrief       bool // leave out the notes that need no action
@@ -90,6 +92,8 @@ type InitResult struct {
 	CanDecrypt bool        // this machine has the key, or none is needed
 	IsReady    bool        // a restore would work
 	DailyCheck DailyCheck
+	// ShellVariables are the credentials of the stores that only this shell has, if neither a service nor cron is set up.
+	ShellVariables []string
 	// Unresolved is what does not work, although a backup was taken.
 	Unresolved error
 }
@@ -234,8 +238,8 @@ func (r *initRun) finishDraft(ctx context.Context, d Draft) error {
 	if d.IdentityFile == identityName {
 		r.result.KeyFile = r.identityPath()
 		r.note("IMPORTANT: Copy %s to a safe place, away from this machine and the backups. Without it, the "+
-			"backups cannot be decrypted. To restore on another machine, you need only %[1]s and the backups.",
-			r.result.KeyFile)
+			"backups cannot be decrypted. `%sconfig check` lists what else a restore on another machine needs.",
+			r.result.KeyFile, config.CommandPrefix(r.File))
 	}
 	if warning := d.Warning(); warning != "" {
 		r.note("warning: %s", warning)

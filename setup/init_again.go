@@ -1,10 +1,12 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/config"
@@ -32,12 +34,11 @@ func (r *initRun) resume(ctx context.Context) error {
 		return message.Usage("%s exists and is not overwritten, and %s asks for something else: edit the file, or leave "+
 			"the flag out", r.File, flag)
 	}
-	if len(r.Endpoints) > 0 {
-		given, configured := askMembers(ctx, c, r.Endpoints), askMembers(ctx, c, nil)
-		if given != nil && configured != nil && !reflect.DeepEqual(given, configured) {
-			return message.Usage("--endpoints lead to another cluster than %s: to add it, give it a name, as in init NAME",
-				cl.Name)
-		}
+	if err := r.refuseOtherEndpoints(ctx, c); err != nil {
+		return err
+	}
+	if unused := r.findUnusedFlags(c.Config, cl); len(unused) > 0 {
+		r.narrate("not used, because %s exists and keeps its settings: %s", r.File, strings.Join(unused, ", "))
 	}
 	if r.Cron && cl.Capture > 0 {
 		if err := r.switchToCron(ctx, c); err != nil {
@@ -185,6 +186,59 @@ func (r *InitRequest) findContradiction(cfg *config.Config, cl *config.Cluster) 
 		return "--username"
 	}
 	return ""
+}
+
+// refuseOtherEndpoints returns an error if --endpoints lead to another cluster, or work where the configured ones fail.
+func (r *initRun) refuseOtherEndpoints(ctx context.Context, c *cluster.Cluster) error {
+	if len(r.Endpoints) == 0 {
+		return nil
+	}
+	given, configured := askMembers(ctx, c, r.Endpoints), askMembers(ctx, c, nil)
+	switch {
+	case given == nil:
+	case configured == nil && r.hasOtherEndpoints(c.Settings):
+		return message.Usage("etcd answers at --endpoints, but not at the endpoints in %s, which is not overwritten: set "+
+			"`endpoints: %s` in cluster %s there, and correct client_url of its members", r.File, inlineList(r.Endpoints),
+			r.Name)
+	case configured != nil && !reflect.DeepEqual(given, configured):
+		return message.Usage("--endpoints lead to another cluster than %s: to add it, give it a name, as in init NAME",
+			r.Name)
+	}
+	return nil
+}
+
+func (r *InitRequest) hasOtherEndpoints(cl *config.Cluster) bool {
+	return slices.ContainsFunc(r.Endpoints, func(e string) bool { return !slices.Contains(cl.Endpoints, config.URL(e)) })
+}
+
+// findUnusedFlags returns the flags that differ from the configuration, and are no contradiction: it works without
+// them, or its check fails.
+func (r *InitRequest) findUnusedFlags(cfg *config.Config, cl *config.Cluster) (flags []string) {
+	tls := cmp.Or(cl.TLS, &config.TLS{})
+	isOtherFile := func(given, configured string) bool {
+		return given != "" && absolute(given) != configured && !disk.IsSameFile(given, configured)
+	}
+	hasDataDir := func(m config.Member) bool { return !isOtherFile(r.DataDir, string(m.DataDir)) }
+	hasUser := func(m config.Member) bool { return strings.HasPrefix(string(m.Host), "ssh://"+r.SSHUser+"@") }
+
+	for flag, isUnused := range map[string]bool{
+		"--endpoints":         r.hasOtherEndpoints(cl),
+		"--key":               isOtherFile(r.Key, string(tls.Key)),
+		"--server-name":       r.ServerName != "" && r.ServerName != tls.ServerName,
+		"--password":          r.Password != "",
+		"--password-file":     isOtherFile(r.PasswordFile, string(cl.PasswordFile)),
+		"--spool-dir":         isOtherFile(r.SpoolDir, string(cfg.SpoolDir)),
+		"--allow-tmpfs-spool": r.AllowTmpfsSpool && !cfg.AllowTmpfsSpool,
+		"--statefulset":       r.StatefulSet != nil && (cl.StatefulSet == nil || cl.StatefulSet.Name != r.StatefulSet.Name),
+		"--data-dir":          r.DataDir != "" && !LacksMembers(cl) && !slices.ContainsFunc(cl.Members, hasDataDir),
+		"--ssh-user":          r.SSHUser != "" && !LacksMembers(cl) && !slices.ContainsFunc(cl.Members, hasUser),
+	} {
+		if isUnused {
+			flags = append(flags, flag)
+		}
+	}
+	slices.Sort(flags)
+	return flags
 }
 
 // askMembers returns the members of the cluster at some endpoints or, if they are nil, at the configured ones. Without

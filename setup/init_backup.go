@@ -73,7 +73,7 @@ func (r *initRun) takeFirstBackup(ctx context.Context) (b FirstBackup, err error
 	}
 
 	hasShared := false
-	if r.Cron || service != nil {
+	if r.Cron || service != nil || r.ShareSecrets {
 		hasShared, b.Obstacle = r.shareWith(ctx, service)
 	}
 	usesService := service != nil && b.Obstacle == nil
@@ -85,6 +85,10 @@ func (r *initRun) takeFirstBackup(ctx context.Context) (b FirstBackup, err error
 	repo, err := c.Repository(ctx)
 	if err != nil {
 		return b, err
+	}
+
+	if !r.Cron && service == nil {
+		r.result.ShellVariables = findShellVariables(ctx, c.Config, c.Settings)
 	}
 
 	needsStart := usesService && !service.IsWorking(ctx, c.Config, c.Settings)
@@ -124,14 +128,20 @@ func (r *initRun) createServiceDirs() error {
 	return nil
 }
 
-// shareWith gives the service, or cron if service is nil, what it lacks. Secrets need the consent of the operator.
+// shareWith gives the service, or else cron or a new shell, what it lacks. Secrets need the consent of the operator.
 func (r *initRun) shareWith(ctx context.Context, service *Service) (hasChanged bool, _ error) {
 	c, err := r.open()
 	if err != nil {
 		return false, err
 	}
 
-	confirm := func(receiver string, secrets []string) error { return r.ask.ShareSecrets(ctx, receiver, secrets) }
+	receiver := "a new shell"
+	if service != nil {
+		receiver = "the service (user " + serviceUser + ")"
+	} else if r.Cron {
+		receiver = "cron"
+	}
+	confirm := func(secrets []string) error { return r.ask.ShareSecrets(ctx, receiver, secrets) }
 	got, err := share(ctx, c.Config, c.Settings, service, c.StoredFiles(), confirm)
 	if len(got.variables) > 0 {
 		r.narrate("saved %s in %s", strings.Join(got.variables, ", "), config.EnvironmentFile(r.File))

@@ -21,11 +21,8 @@ import (
 // first calls confirm with a line for each. After an error of confirm, nothing is changed. stored reads the
 // files of the cluster.
 func share(ctx context.Context, cfg *config.Config, cl *config.Cluster, service *Service,
-	stored files.Collector,
-	confirm func(receiver string, secrets []string) error) (shared, error) {
-	receiver := "cron"
+	stored files.Collector, confirm func(secrets []string) error) (shared, error) {
 	if service != nil {
-		receiver = "the service (user " + serviceUser + ")"
 		if err := service.findObstacle(ctx, cfg, cl); err != nil {
 			return shared{}, fmt.Errorf("the service is not started, because %w", err)
 		}
@@ -38,7 +35,7 @@ func share(ctx context.Context, cfg *config.Config, cl *config.Cluster, service 
 		sh.fetched, sh.fetchedTo = fetchFiles(ctx, stored), stored.Copies
 	}
 	if secrets := sh.secrets(); len(secrets) > 0 {
-		if err := confirm(receiver, secrets); err != nil {
+		if err := confirm(secrets); err != nil {
 			return shared{}, err
 		}
 	}

@@ -34,3 +34,22 @@ func describeUnshared(ctx context.Context, cfg *config.Config, cl *config.Cluste
 	}
 	return warnings
 }
+
+// findShellVariables returns the variables with which this process logs in to the stores of a cluster, if they are not
+// saved beside the configuration. A profile is a file, which a new shell reads too.
+func findShellVariables(ctx context.Context, cfg *config.Config, cl *config.Cluster) []string {
+	saved, _ := config.ReadEnvironment(cfg.File) // the command has read it before
+	missing := variables{}
+	for _, name := range cl.Stores {
+		login, err := cfg.Stores[name].FindLogin(ctx)
+		if err != nil || login.Secret.IsZero() || os.Getenv(login.Source) == "" {
+			continue
+		}
+		for name, v := range loginVariables(login).missingIn(saved) {
+			if os.Getenv(name) != "" {
+				missing[name] = v
+			}
+		}
+	}
+	return missing.names()
+}

@@ -63,8 +63,7 @@ it with another CLUSTER name. Both clusters then share the stores and key files,
 			return runInit(cmd.Context(), env, strings.Join(args, ""), f)
 		},
 	}
-	f.AddEndpoints(cmd)
-	f.AddSpool(cmd)
+	f.AddForInit(cmd)
 	flags := cmd.Flags()
 	flags.Lookup("endpoints").Usage = "client `URLS` of the cluster (default that of the etcd on this machine)"
 	flags.Lookup("store").Usage = "the `STORE` for the backups. Give a directory, or a URL such as " +
@@ -73,11 +72,11 @@ it with another CLUSTER name. Both clusters then share the stores and key files,
 	flags.BoolVar(&f.encrypt, "encrypt", false, "encrypt backups with requorum.key, which is created unless it exists")
 	flags.BoolVar(&f.Unencrypted, "unencrypted", false, "do not encrypt backups")
 	flags.BoolVar(&f.shareSecrets, "share-secrets", false,
-		"do not ask before giving the store's credentials and etcd's TLS files to the service or to cron")
+		"do not ask before saving the store's credentials and etcd's TLS files for the service, cron or a new shell")
 	flags.BoolVar(&f.dailyCheck, "daily-check", false,
 		"do not ask before enabling the daily check, which runs as root")
 	flags.BoolVar(&f.cron, "cron", false,
-		"print lines for your crontab; unlike serve, cron saves no writes between backups")
+		"print lines for your crontab; unlike serve, cron captures no changes between backups")
 	flags.StringVar(&f.sshUser, "ssh-user", "", "`USER` to log in as on the other members (default yours, then root)")
 	wiring.AddDataDir(flags, &f.dataDir)
 	f.addStatefulSet(cmd)
@@ -119,7 +118,7 @@ func (f *initFlags) isBrief(env *wiring.Env) bool { return f.isRemedy && !env.Is
 // request returns what the flags ask for.
 func (f *initFlags) request(env *wiring.Env, name string) setup.InitRequest {
 	r := setup.InitRequest{Source: f.Source, File: env.ConfigFile, Name: name, Load: env.Load, Encrypt: f.encrypt,
-		DataDir: f.dataDir, SSHUser: f.sshUser, Cron: f.cron, DailyCheck: f.dailyCheck,
+		DataDir: f.dataDir, SSHUser: f.sshUser, Cron: f.cron, DailyCheck: f.dailyCheck, ShareSecrets: f.shareSecrets,
 		IsInteractive: cli.IsTerminal(env.In), IsBrief: f.isBrief(env)}
 	if f.pods != nil && f.pods.Name != "" {
 		r.StatefulSet = f.pods

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"github.com/requorum/requorum/cluster/exitcode"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/kube"
+	"github.com/requorum/requorum/service"
 	"github.com/requorum/requorum/setup"
 )
 
@@ -133,7 +135,7 @@ func (r initReport) nextSteps() []nextStep {
 	case r.flags.cron:
 		return append(steps, nextStep{"crontab -e", "add these lines:"})
 	case !r.Backup.IsByService:
-		return append(steps, nextStep{program + "serve", "keep it running: it backs up hourly and saves new writes"})
+		return append(steps, nextStep{program + "serve", "keep it running: it backs up hourly and captures changes"})
 	case r.HasMembers && !r.DailyCheck.WasTried:
 		return append(steps, nextStep{program + "init " + r.Cluster + " --daily-check",
 			"check daily whether a restore would work"})
@@ -196,6 +198,18 @@ func (r initReport) printNext() {
 
 	if restore := r.describeRestore(); restore != "" {
 		r.app.PrintNote("\n%s", restore)
+	}
+	if len(r.ShellVariables) > 0 {
+		r.app.PrintNote("A new shell lacks the credentials of the store, and cannot restore: write %s into %s, or run "+
+			"`%sinit %s --share-secrets`.", strings.Join(r.ShellVariables, " and "),
+			config.EnvironmentFile(r.app.ConfigFile), r.app.CommandPrefix(), r.Cluster)
+	}
+	if !r.flags.cron { // cron mails its errors
+		notices := service.FindNotices(r.app.ReadableConfig())
+		notices.Reload = "" // init has just asked for that
+		for _, line := range notices.Lines() {
+			r.app.PrintNote("%s", line)
+		}
 	}
 }
 
