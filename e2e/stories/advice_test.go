@@ -1,6 +1,7 @@
 package stories
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -75,6 +76,64 @@ func (s *site) follow(c *call, o offer) *call {
 		s.compare(offersFailure, !next.done(), "")
 	}
 	return next
+}
+
+// firstChoices returns the first choice of a refusal, and of each cause and finding.
+func (o output) firstChoices() (first []choice) {
+	lists := [][]choice{o.failure().Choices}
+	for _, c := range o.Causes {
+		if c.Remedy != nil {
+			lists = append(lists, []choice{*c.Remedy})
+		}
+		lists = append(lists, c.Otherwise)
+	}
+	for _, p := range o.Problems {
+		lists = append(lists, p.Choices)
+	}
+	for _, list := range lists {
+		first = append(first, list[:min(1, len(list))]...)
+	}
+	return first
+}
+
+// Commands that can be tried without a change of the story.
+var (
+	withPlan = words("backup copy defrag expire import repair replace-member restore restore-keys rollback " +
+		"runs-acknowledge runs-prune config-update")
+	readOnly = words("diff get lines list log runs show")
+)
+
+// tryFirstOffers runs the first commands that a call offers, in a way that changes nothing. None may be a usage error.
+func (s *site) tryFirstOffers(c *call) {
+	if c.disturbed || c.signalled { // the offers can be about an earlier state
+		return
+	}
+	for _, choice := range c.output.firstChoices() {
+		offered := &call{args: argsOf(choice.Command.Line)}
+		if offered.args == nil {
+			continue
+		}
+
+		name, trial := strings.ReplaceAll(offered.name(), " ", "-"), "--help"
+		switch {
+		case choice.First != "", slices.ContainsFunc(offered.args, placeholder.MatchString):
+		case slices.Contains(withPlan, name):
+			trial = "--plan"
+		case slices.Contains(readOnly, name):
+			trial = "--quiet"
+		}
+		flags := filter(offered.args, func(arg string) bool { return strings.HasPrefix(arg, "--") })
+		form := fmt.Sprint(name, flags, trial)
+		if s.tried[form] {
+			continue
+		}
+		s.tried[form] = true
+
+		args := slices.Concat([]string{program}, offered.args, []string{trial})
+		r := command.Run(s.t, command.Options{Dir: s.home, Env: shortProcess}, args...)
+		isMisused := r.Code == command.ExitUsage || trial == "--help" && r.Code != command.ExitOK
+		s.compare(offersUsageError, isMisused, "%s", r)
+	}
 }
 
 // isAskedAboutContents reports whether a restore of a cluster that serves is refused again, because most keys would be

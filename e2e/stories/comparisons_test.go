@@ -57,6 +57,7 @@ var (
 	panics             = define(4, tourOfOutages, "the command panics")
 	printsNoJSON       = define(4, tourOfOutages, "the output is not JSON")
 	refusesWithoutWay  = define(4, tourOfOutages, "a refusal names no flag or command")
+	offersUsageError   = define(4, tourOfOutages, "the first offered command is a usage error")
 	leavesMemberDown   = define(4, tourOfMembers, "a member does not serve after a repair")
 	missesEmptyRestart = define(4, tourOfDoubts, "check is not critical after an empty restart")
 	missesDivergence   = define(4, tourOfMembers, "check is not critical although members have different data")

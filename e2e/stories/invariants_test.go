@@ -16,7 +16,7 @@ import (
 //  1. No command destroys the last copy of a write, unless retention or an explicit flag gave it up.
 //  2. After exit 0, the cluster has exactly the state that the command named, and the reported loss is the ledger's.
 //  3. No cluster that served is replaced without --replace-healthy.
-//  4. Printed commands lead to a serving cluster within three steps.
+//  4. Printed commands lead to a serving cluster within three steps, and none of the first ones is a usage error.
 //  5. After a plain loss of quorum or disks, restore --yes succeeds without another flag.
 //  6. The first offered command whose condition is true works, and loses no more than another offered one.
 //  7. If the status is OK with all stores present, the cluster's history lacks no stored write that was not given up.
@@ -68,6 +68,7 @@ func (s *site) judge(c *call) {
 	if c.Code == command.ExitRefused {
 		s.compare(refusesWithoutWay, len(c.output.choices()) == 0 && !flagOrCommand.MatchString(c.Stderr), "")
 	}
+	s.tryFirstOffers(c)
 	s.checkLastCopies(c, after)
 	s.noteGivenUp(c, after)
 	for _, j := range judges {

@@ -23,6 +23,9 @@ var nameQuestion = regexp.MustCompile(`dcs.*: $`)
 // patience is how long the operator waits for a command before killing it.
 const patience = 40 * time.Second
 
+// shortProcess is the environment of a command. It spends less processor time with one thread and few collections.
+var shortProcess = []string{"GOMAXPROCS=1", "GOGC=400"}
+
 // A call is one execution of requorum.
 type call struct {
 	args    []string
@@ -166,8 +169,7 @@ func (c *call) hasEnded() bool {
 func (s *site) start(c *call) *call {
 	c.before = s.view()
 	c.resumed = c.before
-	// Short processes spend less processor time with one thread and few collections.
-	options := command.Options{Dir: s.home, Env: []string{"GOMAXPROCS=1", "GOGC=400"}}
+	options := command.Options{Dir: s.home, Env: shortProcess}
 	args := c.args
 	switch {
 	case c.pause == "question":

@@ -45,6 +45,7 @@ type story struct {
 
 	databases   map[string]*database // by the content of their files
 	ids         map[byte][]string    // of backups, lines and runs by their first letter, in order of appearance
+	tried       map[string]bool      // the forms of the offered commands that were tried
 	transcript  []string
 	violations  []string // each kind once
 	reached     tally
@@ -60,7 +61,7 @@ func (quiet) Logf(string, ...any) {}
 func play(t *testing.T, seed int, steps []step) *story {
 	s := &story{seed: seed, stores: []string{"store1"}, next: map[string][]string{},
 		protected: map[string]bool{}, databases: map[string]*database{}, ids: map[byte][]string{},
-		givenUp: map[string]bool{}, reached: tally{}, fixed: fixedStories[seed]}
+		givenUp: map[string]bool{}, reached: tally{}, tried: map[string]bool{}, fixed: fixedStories[seed]}
 	if !t.Run("play", func(t *testing.T) {
 		s.t, s.dir, s.random = quiet{t}, t.TempDir(), newRandom(uint64(seed))
 		production := s.addSite("production", cmp.Or(s.fixed.members, pick(s.random, 1, 1, 3)))
