@@ -219,7 +219,7 @@ type Status struct {
 
 func (a api) status() Status {
 	s := Status{Now: a.Service.options.Now().UTC(), Host: a.Service.options.Host, Version: a.Service.options.Version,
-		Metrics: a.Metrics != nil, Clusters: a.Service.states(), Alerts: a.Service.problems.list("")}
+		Metrics: a.Metrics != nil, Clusters: a.Service.states(), Alerts: a.Service.shownAlerts()}
 	if err := a.Service.Ready(); err != nil {
 		s.Down = err.Error()
 	}
