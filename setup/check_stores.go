@@ -17,7 +17,6 @@ import (
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/storage"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
 // probeSpool returns a problem if databases cannot pass through the spool directory. It removes what it creates.
@@ -88,11 +87,17 @@ func (sp storeProbe) probeStore(ctx context.Context, cfg *config.Config, st *con
 		}
 	}
 
-	err = storage.Probe(ctx, s, database)
-	if errors.Is(err, storage.ErrDenied) && !sp.needsBackups && mayRecord(ctx, cfg, st.Name, s) {
+	paths := pathsIn(cfg, st.Name)
+	switch err := storage.Probe(ctx, s, database); {
+	case errors.Is(err, storage.ErrDenied) && !sp.needsBackups && mayRecord(ctx, s, paths):
 		sp.warn("these credentials can write records of runs to store %s, but no backups", st.Name)
-	} else if err != nil {
+	case err != nil:
 		return problem(err)
+	case st.S3 != nil:
+		if err := probeConfirmation(ctx, s, paths); err != nil {
+			return problem(err)
+		}
+		sp.warnSweepDenied(ctx, st.Name, s)
 	}
 	return nil
 }
@@ -154,17 +159,6 @@ func (c clusterProbe) warnStoreInMember(ctx context.Context) {
 	}
 }
 
-// mayRecord reports whether a store accepts the records of a cluster that uses it.
-func mayRecord(ctx context.Context, cfg *config.Config, name string, s storage.Store) bool {
-	p, ok := s.(interface {
-		ProbeAt(ctx context.Context, key string) error
-	})
-	return ok && slices.ContainsFunc(cfg.Sorted(), func(cl *config.Cluster) bool {
-		return slices.Contains(cl.Stores, name) &&
-			p.ProbeAt(ctx, cmp.Or(cl.Path, cl.Name)+"/"+catalog.RunsPrefix+storage.ProbeKey) == nil
-	})
-}
-
 // describeProtection reports whether each bucket refuses deletion, and whether this machine signs.
 func (c clusterProbe) describeProtection(ctx context.Context, say func(string, ...any)) {
 	if c.settings.CannotSign() {
@@ -192,4 +186,5 @@ func (c clusterProbe) describeProtection(ctx context.Context, say func(string, .
 			say("%s: store %s %s", c.Name, v.Name, p.Text)
 		}
 	}
+	c.describeJoining(ctx, h, say)
 }

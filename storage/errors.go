@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net/http"
 	"strings"
@@ -27,6 +28,9 @@ var (
 	ErrCertificate   = errors.New("the server's certificate is not trusted")
 	ErrRefused       = errors.New("the server refused the request")
 	ErrUnreachable   = errors.New("the store cannot be reached")
+
+	// ErrSweepDenied is [ErrDenied] for a right that only finds or removes unfinished uploads. Such a right is optional.
+	ErrSweepDenied = fmt.Errorf("%w", ErrDenied)
 
 	// ErrBusy is the answer of a store that is overloaded or limits the rate of requests. It passes, but it may take
 	// many minutes: see [RetryOptions].

@@ -29,6 +29,18 @@ func Probe(ctx context.Context, s Store, size int64) error {
 	return err
 }
 
+// ProbeWriteOnly returns the error that [Confirm] would return for a new object that the credentials may not read. It
+// stores nothing, and returns nil if the store cannot tell.
+func ProbeWriteOnly(ctx context.Context, s Store) error {
+	p, _, ok := find[interface {
+		ProbeWriteOnly(ctx context.Context) error
+	}](s)
+	if !ok {
+		return nil
+	}
+	return p.ProbeWriteOnly(ctx)
+}
+
 // ProbeBody returns what a probe for a database of this size sends to a store whose requests have at most limit bytes.
 func ProbeBody(size, limit int64) []byte {
 	const smallest = 16

@@ -20,7 +20,7 @@ type Unfinished struct {
 
 // Sweeper is an optional interface of stores that can contain unfinished uploads. A store cannot distinguish a dead
 // upload from a slow one. So the caller aborts only those that are older than any upload can be, by the store's own
-// clock.
+// clock. Unfinished and Abort return [ErrSweepDenied] if the credentials lack an optional right.
 type Sweeper interface {
 	// Unfinished yields the unfinished uploads of keys that begin with prefix, in no particular order. An
 	// error is yielded once, as the last pair.

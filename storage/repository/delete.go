@@ -93,8 +93,9 @@ type Swept struct {
 }
 
 // Leftovers returns what Sweep would remove: objects without a manifest, unless they are protected, and unfinished
-// uploads. The newest object of a backup must be older than SweepAfter by the store's own clock. The error contains a
-// [StoreError] for each store that could not be listed; the leftovers of the others are valid.
+// uploads, if the credentials have the optional right to list them. The newest object of a backup must be older than
+// SweepAfter by the store's own clock. The error contains a [StoreError] for each store that could not be listed; the
+// leftovers of the others are valid.
 func (r *Repository) Leftovers(ctx context.Context) ([]Leftover, error) {
 	found := make([][]Leftover, len(r.stores))
 	err := r.each(r.stores, func(i int, s Named) (err error) {
@@ -131,7 +132,9 @@ func (r *Repository) leftovers(ctx context.Context, s Named) ([]Leftover, error)
 		}
 	}
 	for u, err := range sweeper.Unfinished(ctx, "") {
-		if err != nil {
+		if errors.Is(err, storage.ErrSweepDenied) {
+			break
+		} else if err != nil {
 			return found, err
 		}
 		if u.Age > r.sweepAfter {
@@ -144,7 +147,8 @@ func (r *Repository) leftovers(ctx context.Context, s Named) ([]Leftover, error)
 
 // Sweep removes what Leftovers returns. It never removes a backup with a manifest, or an unknown object. During a
 // restore, it does nothing and returns [ErrHeld]. If a leftover is locked or may not be deleted, Swept.Err has the
-// reason. The error is about stores that could not be listed.
+// reason; an upload is left out if the optional right to abort it is missing. The error is about stores that could not
+// be listed.
 func (r *Repository) Sweep(ctx context.Context) ([]Swept, error) {
 	if err := r.refuseHeld(ctx); err != nil {
 		return nil, fmt.Errorf("sweeping: %w", err)
@@ -153,7 +157,9 @@ func (r *Repository) Sweep(ctx context.Context) ([]Swept, error) {
 	leftovers, err := r.Leftovers(ctx)
 	var swept []Swept
 	for _, l := range leftovers {
-		swept = append(swept, Swept{l, l.remove(ctx)})
+		if err := l.remove(ctx); !errors.Is(err, storage.ErrSweepDenied) {
+			swept = append(swept, Swept{l, err})
+		}
 	}
 	return swept, err
 }

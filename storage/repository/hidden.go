@@ -43,7 +43,7 @@ func refuseHiddenObject(ctx context.Context, s storage.Store, key string) error 
 	switch {
 	case err == nil, errors.Is(err, errNotSmall):
 		return unlisted(key)
-	case errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, fs.ErrNotExist) && !errors.Is(err, storage.ErrDenied): // with both, only a listing says so
 		return nil
 	}
 	return err

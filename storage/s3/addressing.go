@@ -3,10 +3,11 @@ package s3
 import (
 	"context"
 	"errors"
-	"io/fs"
 	"net"
 	"net/url"
+	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,10 +17,15 @@ import (
 	"github.com/requorum/requorum/storage"
 )
 
-// isAmazon reports whether an endpoint, which can be empty, belongs to AWS. AWS serves every bucket as a virtual host.
+// amazonHost matches the endpoints of Amazon S3, also those in a VPC. Load balancers and instances of customers have
+// names below amazonaws.com too.
+var amazonHost = regexp.MustCompile(
+	`^([^.]+\.vpce-[^.]+\.)?s3[a-z0-9-]*(\.dualstack)?(\.[a-z]+(-[a-z]+)+-\d+)?(\.vpce)?\.amazonaws\.com(\.cn)?$`)
+
+// isAmazon reports whether an endpoint, which can be empty, is Amazon S3, which serves every bucket as a virtual host.
 func isAmazon(endpoint string) bool {
 	u, err := url.Parse(endpoint)
-	return endpoint == "" || err == nil && strings.HasSuffix(strings.TrimSuffix(u.Hostname(), ".cn"), ".amazonaws.com")
+	return endpoint == "" || err == nil && amazonHost.MatchString(u.Hostname())
 }
 
 // noBucketHosts reports whether a bucket's name cannot be put before the host of the endpoint.
@@ -68,16 +74,42 @@ func (a *addressing) ResolveEndpoint(ctx context.Context, p s3.EndpointParameter
 	return a.EndpointResolverV2.ResolveEndpoint(ctx, p)
 }
 
+// hostHeadStart is the time after which the path is tried, although the bucket's host name has not responded yet. The
+// name server may be down, while /etc/hosts has the name of the endpoint.
+const hostHeadStart = time.Second
+
 // choose returns the first style in which the server lists the bucket. Otherwise it returns the likelier style with its
 // error.
 func (a *addressing) choose(ctx context.Context) (usesPath bool, _ error) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+
+	var pathErr error
+	var pathProbe sync.WaitGroup
+	hostFailed := make(chan struct{})
+	pathProbe.Go(func() {
+		select {
+		case <-ctx.Done():
+			pathErr = ctx.Err()
+			return
+		case <-hostFailed:
+		case <-time.After(hostHeadStart):
+		}
+		if pathErr = a.probe(ctx, true); pathErr == nil {
+			stop()
+		}
+	})
+
 	hostErr := a.probe(ctx, false)
-	if hostErr == nil || ctx.Err() != nil || errors.Is(hostErr, storage.ErrSilent) ||
-		errors.Is(kindOf(hostErr), storage.ErrNoCredentials) {
+	if hostErr == nil || errors.Is(kindOf(hostErr), storage.ErrNoCredentials) {
+		stop()
+		pathProbe.Wait()
 		return false, hostErr
 	}
+	close(hostFailed)
+	pathProbe.Wait()
 
-	switch pathErr := a.probe(ctx, true); {
+	switch {
 	case pathErr == nil:
 		return true, nil
 	case errorCode(hostErr) == "AccessDenied" && !storage.Permanent(kindOf(pathErr)):
@@ -94,9 +126,6 @@ func (a *addressing) probe(ctx context.Context, usesPath bool) error {
 	_, err := a.store.listOne(ctx, func(o *s3.Options) {
 		o.EndpointResolverV2, o.UsePathStyle = a.EndpointResolverV2, usesPath
 	})
-	if isS3Error(err) && errors.Is(kindOf(err), fs.ErrNotExist) { // the server has taken the bucket for a key
-		return notListingError{shortenError(err).Error()}
-	}
 	return err
 }
 

@@ -3,14 +3,18 @@ package s3
 import (
 	"errors"
 	"io"
+	"io/fs"
 	"net"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/requorum/requorum/internal/timeout"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -67,7 +71,9 @@ func TestKnownAddressing(t *testing.T) {
 }
 
 // Nothing is written before the style is chosen, and the choice is made once.
-func TestAddressingIsFoundOut(t *testing.T) {
+func TestAddressingIsFoundOut(t *testing.T) { synctest.Test(t, testAddressingIsFoundOut) }
+
+func testAddressingIsFoundOut(t *testing.T) {
 	const inHost, inPath = "backups.s3.example.org/api/k", "s3.example.org/api/backups/k"
 	lists, denies := responding(emptyListing), refusing(403, "AccessDenied")
 	onlyWrites := func(r *http.Request) (*http.Response, error) {
@@ -116,6 +122,84 @@ func TestAddressingIsFoundOut(t *testing.T) {
 		}
 		if written != c.written || probes != c.probes {
 			t.Errorf("%s: wrote to %q after %d probes, want %q after %d", name, written, probes, c.written, c.probes)
+		}
+	}
+}
+
+// The bucket's host name gets no response if the name server is down, and /etc/hosts has only the endpoint.
+func TestAddressingWithoutResponse(t *testing.T) {
+	lists := responding(emptyListing)
+	after := func(wait time.Duration, server doer) doer {
+		return func(r *http.Request) (*http.Response, error) {
+			if err := timeout.Sleep(r.Context(), wait); err != nil {
+				return nil, err
+			}
+			return server(r)
+		}
+	}
+	silent := after(timeout.StoreLimit, func(*http.Request) (*http.Response, error) { return nil, storage.ErrSilent })
+
+	for name, c := range map[string]struct {
+		host, path doer
+		asked      string
+		waited     time.Duration
+		want       error
+	}{
+		"silent host": {silent, lists, "s3.example.org", hostHeadStart, nil},
+		"slow host": {after(3*time.Second, lists), refusing(403, "SecondLevelDomainForbidden"), "backups.s3.example.org",
+			6 * time.Second, nil},
+		"silent server": {silent, silent, "", hostHeadStart + timeout.StoreLimit, storage.ErrSilent},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			asked, begun := "", time.Now()
+			s := served(t, Options{Endpoint: "https://s3.example.org"}, func(r *http.Request) (*http.Response, error) {
+				if r.URL.Query().Get("x-id") == "GetObject" {
+					asked = r.URL.Host
+				}
+				if r.URL.Host == "s3.example.org" {
+					return c.path(r)
+				}
+				return c.host(r)
+			})
+
+			err := operations["get"](t.Context(), s)
+			if !errors.Is(err, c.want) || asked != c.asked || time.Since(begun) != c.waited {
+				t.Errorf("%s: read from %q after %s: %v; want %q after %s: %v", name, asked, time.Since(begun), err,
+					c.asked, c.waited, c.want)
+			}
+		})
+	}
+}
+
+func TestIsAmazon(t *testing.T) {
+	for host, want := range map[string]bool{
+		"s3.amazonaws.com":                                      true,
+		"s3-eu-west-1.amazonaws.com":                            true,
+		"s3-fips.dualstack.us-gov-west-1.amazonaws.com":         true,
+		"s3express-usw2-az1.us-west-2.amazonaws.com":            true,
+		"bucket.vpce-1a2b-5e6f.s3.us-east-1.vpce.amazonaws.com": true,
+		"minio-123.eu-central-1.elb.amazonaws.com":              false,
+		"s3-123.eu-central-1.elb.amazonaws.com":                 false,
+		"s3-123.elb.eu-central-1.amazonaws.com":                 false,
+		"ec2-192-0-2-1.eu-central-1.compute.amazonaws.com":      false,
+		"backups.s3.eu-central-1.amazonaws.com":                 false, // the probe finds the bucket in the endpoint
+	} {
+		if got := isAmazon("https://" + host + ":443"); got != want {
+			t.Errorf("%s: %t, want %t", host, got, want)
+		}
+	}
+}
+
+// The mistake must not look like a missing object, also where no probe chooses the style.
+func TestBucketInEndpointNamesTheSetting(t *testing.T) {
+	for _, o := range []Options{
+		{Endpoint: "http://127.0.0.1:9000/backups"}, {Endpoint: "https://s3.example.org/backups", PathStyle: true},
+		{Endpoint: "https://s3.example.org/backups"}, {Endpoint: "https://s3.eu-central-1.amazonaws.com/backups"},
+	} {
+		err := operations["list"](t.Context(), served(t, o, refusing(404, "NoSuchKey")))
+		if !errors.Is(err, storage.ErrRefused) || errors.Is(err, fs.ErrNotExist) ||
+			!strings.Contains(err.Error(), "check that the endpoint") {
+			t.Errorf("%s: %v", o.Endpoint, err)
 		}
 	}
 }

@@ -61,6 +61,9 @@ func (s *Store) Confirm(ctx context.Context, key string, want storage.Want) (str
 		}
 		return "server checksum " + algorithm + " acknowledged when stored, size listed", err
 	}
+	if errors.Is(err, storage.ErrDenied) {
+		return "", s.readBackDenied(key)
+	}
 	if err != nil {
 		return "", err
 	}
@@ -75,6 +78,14 @@ func (s *Store) Confirm(ctx context.Context, key string, want storage.Want) (str
 		return "", mismatch("checksum", got, want.Checksum)
 	}
 	return "server checksum " + algorithm, nil
+}
+
+// readBackDenied returns the error for objects that can be proven neither by a checksum nor by reading them.
+func (s *Store) readBackDenied(key string) error {
+	return &storage.Error{Op: "confirm", Store: s.name, Key: key, Kind: storage.ErrDenied,
+		Err: errors.New("the server does not confirm the checksum " + algorithm + ", and the credentials may not read " +
+			"what they write"),
+		Advice: "on this server, each backup is read back: allow s3:GetObject for all objects, as verify.json does"}
 }
 
 func (s *Store) listedSize(ctx context.Context, key string) (size int64, err error) {

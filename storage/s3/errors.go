@@ -124,14 +124,17 @@ func (s *Store) wrapError(ctx context.Context, op, key string, err error) error 
 	if isExpired(err) && s.renewed.isOfRole() {
 		e.Advice = "new credentials of the role did not help: check this machine's clock, and the service that issues them"
 	}
-	if errors.Is(e.Kind, storage.ErrDenied) && strings.HasPrefix(s.o.SSE, "aws:kms") {
-		e.Advice += "; the KMS key needs kms:GenerateDataKey and kms:Decrypt, also for putting"
+	if errors.Is(e.Kind, storage.ErrDenied) {
+		e.Advice = s.explainDenial(err)
+		if op == "sweep" {
+			e.Kind = storage.ErrSweepDenied
+		}
 	}
 	switch asked := storage.RequestOf(ctx); {
 	case s.o.lock.For > 0 && (asked.Lock || op == "lock") && isDeclined(err):
 		e.Advice = strings.TrimPrefix(e.Advice+"; lock needs a bucket with object lock, and s3:PutObjectRetention", "; ")
 	case asked.Version != "" && op == "get" && errors.Is(e.Kind, storage.ErrDenied):
-		e.Advice = "it was hidden or overwritten, so reading it needs s3:GetObjectVersion"
+		e.Advice = "it was hidden or overwritten, so " + e.Advice
 	}
 	if errors.Is(e.Kind, storage.ErrRegion) {
 		if r, ok := errors.AsType[*smithyhttp.ResponseError](err); ok && r.Response != nil {
@@ -195,13 +198,10 @@ var advice = map[error]string{
 		"endpoint, that it is the right server",
 	storage.ErrSecretKey: "check AWS_SECRET_ACCESS_KEY, the profile, or the secret in the configuration; if the " +
 		"secret is right, suspect a proxy",
-	storage.ErrExpired:  "renew them: aws sso login, or a new session token",
-	storage.ErrClock:    "set this machine's clock: timedatectl shows whether it is synchronised",
-	storage.ErrRegion:   "set region to the bucket's",
-	storage.ErrNoBucket: "check the bucket's name, or create it",
-	storage.ErrDenied: "check the policies of the user and of the bucket: putting needs s3:PutObject, " +
-		"s3:AbortMultipartUpload and s3:ListBucket, reading s3:GetObject, expiring s3:DeleteObject, " +
-		"s3:DeleteObjectVersion and s3:ListBucketVersions",
+	storage.ErrExpired:     "renew them: aws sso login, or a new session token",
+	storage.ErrClock:       "set this machine's clock: timedatectl shows whether it is synchronised",
+	storage.ErrRegion:      "set region to the bucket's",
+	storage.ErrNoBucket:    "check the bucket's name, or create it",
 	storage.ErrFull:        "raise the quota, or delete old backups with expire --now, which needs no room",
 	storage.ErrArchived:    "restore it from the archive in the storage console, then try again",
 	storage.ErrCertificate: "give the authority that signed it as ca; in a URL, add &ca=FILE (with Helm: storeCASecret)",

@@ -164,6 +164,9 @@ func TestClassify(t *testing.T) {
 			if op == "delete" && test.code == "AccessDenied" {
 				tries = 2 // perhaps only the versions may not be listed
 			}
+			if op == "get" && test.code == "AccessDenied" {
+				tries = 2 // perhaps the object is missing
+			}
 			if requests.Load() != tries {
 				t.Errorf("%d %s, %s: %d requests, want %d", test.status, test.code, op, requests.Load(), tries)
 			}

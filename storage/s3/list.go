@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"iter"
 	"net/http"
 	"net/url"
@@ -142,6 +143,9 @@ func (s *Store) listObjects(ctx context.Context, in *s3.ListObjectsV2Input, opti
 	*s3.ListObjectsV2Output, error,
 ) {
 	out, err := s.client.ListObjectsV2(ctx, in, options...)
+	if isS3Error(err) && errors.Is(kindOf(err), fs.ErrNotExist) { // the server has taken the bucket for a key
+		return nil, notListingError{shortenError(err).Error()}
+	}
 	if err != nil {
 		return nil, err
 	}

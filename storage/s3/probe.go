@@ -13,17 +13,31 @@ import (
 	"github.com/requorum/requorum/storage"
 )
 
-// Probe implements [storage.Prober]. It also begins a multipart upload and aborts it, which needs further rights.
+// Probe implements [storage.Prober]. It also begins a multipart upload and aborts it. Without the optional right to
+// abort, this upload remains, with no parts.
 func (s *Store) Probe(ctx context.Context, size int64) error {
 	// Below the prefix, like every object: rights may end there.
 	u := &upload{s: s, key: path.Join(s.o.Prefix, storage.ProbeKey)}
 	if err := u.begin(storage.WithLock(ctx)); err != nil {
 		return err
 	}
-	if err := s.Abort(context.WithoutCancel(ctx), storage.Unfinished{Key: u.key, ID: u.id}); err != nil {
+	u.abort(ctx)
+	return s.probePut(ctx, u.key, size)
+}
+
+// ProbeWriteOnly is for [storage.ProbeWriteOnly]. It uploads a small part to see whether the server acknowledges the
+// checksum, and aborts the upload.
+func (s *Store) ProbeWriteOnly(ctx context.Context) error {
+	u := &upload{s: s, key: path.Join(s.o.Prefix, storage.ProbeKey)}
+	if err := u.begin(ctx); err != nil {
 		return err
 	}
-	return s.probePut(ctx, u.key, size)
+	defer u.abort(ctx)
+
+	if err := u.part(ctx, 1, storage.ProbeBody(0, partSize)); err != nil || u.done[0].isAcknowledged {
+		return err
+	}
+	return s.readBackDenied("backups")
 }
 
 // ProbeAt returns the error that a Put of a small object would return now.

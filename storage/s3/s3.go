@@ -265,6 +265,9 @@ func (s *Store) Get(ctx context.Context, key string, offset int64) (io.ReadClose
 	if status(err) == http.StatusRequestedRangeNotSatisfiable {
 		return http.NoBody, nil
 	}
+	if errorCode(err) == "AccessDenied" && in.VersionId == nil {
+		return nil, s.deniedOrMissing(ctx, key, err)
+	}
 	if err != nil {
 		return nil, s.wrapError(ctx, "get", key, err)
 	}

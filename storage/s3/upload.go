@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -19,6 +20,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go/middleware"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/storage"
@@ -246,6 +248,8 @@ type upload struct {
 	id        string
 	checksums bool // it was begun with them
 
+	repeatsSSE atomic.Bool // see [upload.callWithSSE]
+
 	mu   sync.Mutex
 	done []part
 }
@@ -255,6 +259,8 @@ type part struct {
 	size   int
 	crc    uint64
 	etag   *string
+
+	isAcknowledged bool // the server has responded with the same checksum
 }
 
 // putParts stores an object in parts. first is the first part, and r has the rest.
@@ -413,19 +419,54 @@ func (u *upload) part(ctx context.Context, number int32, b []byte) error {
 	s := u.s
 	crc, crcHeader, md5Header := s.digest(protocolParts{checksums: u.checksums}, b)
 	return s.retry.Do(ctx, func() error {
-		out, err := s.client.UploadPart(ctx, &s3.UploadPartInput{
-			Bucket: &s.o.Bucket, Key: &u.key, UploadId: &u.id, PartNumber: &number,
-			Body: bytes.NewReader(b), ContentLength: aws.Int64(int64(len(b))), ChecksumCRC64NVME: crcHeader,
-			ContentMD5: md5Header,
-		}, excludeBody)
+		var out *s3.UploadPartOutput
+		err := u.callWithSSE(func(sse func(*s3.Options)) (err error) {
+			out, err = s.client.UploadPart(ctx, &s3.UploadPartInput{
+				Bucket: &s.o.Bucket, Key: &u.key, UploadId: &u.id, PartNumber: &number,
+				Body: bytes.NewReader(b), ContentLength: aws.Int64(int64(len(b))), ChecksumCRC64NVME: crcHeader,
+				ContentMD5: md5Header,
+			}, excludeBody, sse)
+			return err
+		})
 		if err != nil {
 			return s.wrapError(ctx, "put", u.key, err)
 		}
 		u.mu.Lock()
 		defer u.mu.Unlock()
-		u.done = append(u.done, part{number, len(b), crc, out.ETag})
+		u.done = append(u.done, part{number, len(b), crc, out.ETag, aws.ToString(out.ChecksumCRC64NVME) == encode(crc)})
 		return nil
 	})
+}
+
+// callWithSSE sends a part or the completion. AWS accepts the headers of server-side encryption only at the beginning
+// of an upload, but MinIO applies a policy that demands them to every request. So a denied request is repeated with
+// these headers, and after a success the rest of the upload has them.
+func (u *upload) callWithSSE(request func(sse func(*s3.Options)) error) error {
+	if u.repeatsSSE.Load() {
+		return request(u.s.addSSE)
+	}
+	denial := request(func(*s3.Options) {})
+	if u.s.o.SSE == "" || errorCode(denial) != "AccessDenied" {
+		return denial
+	}
+
+	err := request(u.s.addSSE)
+	if isUnclear(err) { // the server refuses the headers, so the denial had another cause
+		return denial
+	}
+	if err == nil {
+		u.repeatsSSE.Store(true)
+	}
+	return err
+}
+
+// addSSE adds the headers of server-side encryption to a request for which the SDK has no such fields.
+func (s *Store) addSSE(o *s3.Options) {
+	o.APIOptions = append(o.APIOptions, smithyhttp.SetHeaderValue("X-Amz-Server-Side-Encryption", s.o.SSE))
+	if s.o.KMSKey != "" {
+		o.APIOptions = append(o.APIOptions,
+			smithyhttp.SetHeaderValue("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id", s.o.KMSKey))
+	}
 }
 
 // size returns the size and the checksum of the whole object.
@@ -460,7 +501,7 @@ func (u *upload) complete(ctx context.Context) (storage.Object, error) {
 	var out *s3.CompleteMultipartUploadOutput
 	attempts := 0
 	err := s.retry.Do(ctx, func() error {
-		err := s.callAdapted(protocolParts{conditions: true}, func(m protocolParts) (err error) {
+		err := s.callAdapted(protocolParts{conditions: true}, func(m protocolParts) error {
 			attempts++
 			in := &s3.CompleteMultipartUploadInput{
 				Bucket: &s.o.Bucket, Key: &u.key, UploadId: &u.id,
@@ -475,8 +516,10 @@ func (u *upload) complete(ctx context.Context) (storage.Object, error) {
 			} else if _, taken, err := s.find(ctx, u.key); err != nil || taken {
 				return s.explainRefusal(ctx, u.key, err)
 			}
-			out, err = s.client.CompleteMultipartUpload(ctx, in)
-			return err
+			return u.callWithSSE(func(sse func(*s3.Options)) (err error) {
+				out, err = s.client.CompleteMultipartUpload(ctx, in, sse)
+				return err
+			})
 		})
 		if errorCode(err) == "ConditionalRequestConflict" {
 			return &storage.Error{Op: "put", Store: s.name, Key: u.key, Kind: storage.ErrRefused,
