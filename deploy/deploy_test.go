@@ -253,14 +253,28 @@ type policy struct {
 	}
 }
 
-// allows reports whether the policy lets an action be done to a key.
-func (p policy) allows(action, key string) bool {
+// matchOnAWS reports whether a resource of a policy covers an ARN. A * stands for any text.
+func matchOnAWS(resource, arn string) bool {
+	return regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(resource), `\*`, ".*") + "$").MatchString(arn)
+}
+
+// matchOnCeph is like matchOnAWS, but a * ends at the first occurrence of the character that follows it.
+func matchOnCeph(resource, arn string) bool {
+	literal, rest, hasStar := strings.Cut(resource, "*")
+	arn, hasLiteral := strings.CutPrefix(arn, literal)
+	if !hasLiteral || rest == "" {
+		return hasLiteral && (hasStar || arn == "")
+	}
+	end := strings.IndexByte(arn, rest[0])
+	return end >= 0 && matchOnCeph(rest, arn[end:])
+}
+
+// allows reports whether the policy lets an action be done to a key, on a server that matches resources in this way.
+func (p policy) allows(match func(resource, arn string) bool, action, key string) bool {
 	for _, s := range p.Statement {
 		for _, a := range s.Action {
 			for _, r := range s.Resource {
-				pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(r), `\*`, ".*") + "$"
-				if s.Effect == "Allow" && a == action &&
-					regexp.MustCompile(pattern).MatchString("arn:aws:s3:::BUCKET/PREFIX/"+key) {
+				if s.Effect == "Allow" && a == action && match(r, "arn:aws:s3:::BUCKET/PREFIX/"+key) {
 					return true
 				}
 			}
@@ -303,22 +317,26 @@ func TestPolicies(t *testing.T) {
 		"dcs/"+snap.VerifiedKey(now)
 	record, hold, opens := "dcs/"+catalog.RunKey(run), "dcs/"+catalog.HoldKey(run.ID), "dcs/"+catalog.LineKey(line)
 	mark := "dcs/" + catalog.BackupMark{Kind: catalog.MarkExpire, Backup: snap.ID, Time: now}.Key()
+	failed, changes := "dcs/"+snap.FailedKey(now), "dcs/changes/stream.age/0000000000000000009-8-20261122T055500Z-0"
 	type right struct{ action, key string }
 	for _, c := range []struct {
 		file         string
 		must, mustnt []right
 	}{
 		{"backup.json", []right{{put, data}, {put, facts}, {put, manifest}, {put, record}, {put, opens}, {abort, data},
-			{get, opens}, {get, record}, {get, hold}, {get, manifest}},
+			{get, opens}, {get, record}, {get, hold}, {get, manifest}, {get, failed}, {put, changes}},
 			[]right{{get, data}, {get, facts}, {del, data}, {del, manifest}, {del, hold}, {del, opens}, {del, verdict},
 				{del, record}, {del, mark}}},
 		{"retention.json", []right{{del, data}, {del, manifest}, {del, facts}, {del, verdict}, {abort, data},
-			{get, opens}, {get, hold}, {put, record}, {del, record}, {put, mark}, {del, mark}},
+			{get, opens}, {get, hold}, {put, record}, {del, record}, {put, mark}, {del, mark}, {get, manifest},
+			{get, failed}, {del, changes}},
 			[]right{{get, data}, {get, facts}, {put, data}, {put, manifest}, {put, verdict},
 				{del, opens}, {del, hold}}},
 		{"verify.json", []right{{get, data}, {get, facts}, {get, manifest}, {put, verdict}, {put, record},
-			{put, "dcs/" + catalog.DrillsPrefix + "report.json"}},
-			[]right{{put, data}, {put, manifest}, {del, data}, {del, manifest}, {del, verdict}, {del, record}}},
+			{put, "dcs/" + catalog.DrillsPrefix + "report.json"}, {put, failed}, {put, changes + ".failed"},
+			{del, changes + ".failed"}},
+			[]right{{put, data}, {put, manifest}, {del, data}, {del, manifest}, {del, verdict}, {del, record},
+				{put, changes}, {del, changes}}},
 		{"restore.json", []right{{get, data}, {get, facts}, {get, manifest}, {get, opens}, {put, hold}, {del, hold},
 			{put, record}, {put, data}, {put, manifest}, {put, opens}},
 			[]right{{del, data}, {del, manifest}, {del, record}}},
@@ -328,12 +346,13 @@ func TestPolicies(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, r := range c.must {
-			if !p.allows(r.action, r.key) {
-				t.Errorf("%s does not allow %s of %s", c.file, r.action, r.key)
+			onAWS, onCeph := p.allows(matchOnAWS, r.action, r.key), p.allows(matchOnCeph, r.action, r.key)
+			if !onAWS || !onCeph {
+				t.Errorf("%s must allow %s of %s: on AWS %t, on Ceph %t", c.file, r.action, r.key, onAWS, onCeph)
 			}
 		}
 		for _, r := range c.mustnt {
-			if p.allows(r.action, r.key) {
+			if p.allows(matchOnAWS, r.action, r.key) {
 				t.Errorf("%s allows %s of %s", c.file, r.action, r.key)
 			}
 		}
