@@ -12,7 +12,7 @@ dir=$(mktemp -d)
 trap 'rm -r "$dir"' EXIT
 {
 	cat /etc/hosts
-	echo 127.0.0.1 minio.test weed.test rclone.test
+	echo 127.0.0.1 minio.test weed.test rclone.test ceph.test
 	seq -f '127.0.0.1 bucket-%g.minio.test' 200
 } >"$dir/hosts"
 { grep -v '^hosts:' /etc/nsswitch.conf; echo 'hosts: files'; } >"$dir/nsswitch.conf"

@@ -1,7 +1,9 @@
 package e2e
 
 import (
+	"cmp"
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"path"
@@ -30,17 +32,23 @@ type labServer struct {
 	buckets int
 }
 
-// startLabServer starts weed, rclone or minio from the directory in REQUORUM_LAB_STORES. Its endpoint has a host name
-// of lab_names.sh.
+// startLabServer starts ceph, or one of weed, rclone and minio from the directory in REQUORUM_LAB_STORES. Its endpoint
+// has a host name of lab_names.sh.
 func startLabServer(t *testing.T, name string) *labServer {
 	t.Helper()
 	need.Tier(t, need.Nightly)
-	programs := need.Provided(t, "REQUORUM_LAB_STORES")
 	dir, data, port := t.TempDir(), t.TempDir(), func() string { return fmt.Sprint(etcdtest.FreePort(t)) }
 	s := &labServer{Region: "us-east-1", AccessKey: "requorumtest",
 		SecretKey: "requorumtestsecret"}
 	own := port()
 	s.Addr, s.Endpoint = "127.0.0.1:"+own, "http://"+name+".test:"+own
+	s.Client = s.As(t, s.AccessKey, s.SecretKey)
+	if name == "ceph" {
+		s.startCeph(t)
+		return s
+	}
+
+	programs := need.Provided(t, "REQUORUM_LAB_STORES")
 	args := map[string][]string{
 		"minio":  {"server", "--quiet", "--address", s.Addr, "--console-address", "127.0.0.1:" + port(), data},
 		"rclone": {"serve", "s3", "--addr", s.Addr, "--auth-key", s.AccessKey + "," + s.SecretKey, data},
@@ -54,19 +62,25 @@ func startLabServer(t *testing.T, name string) *labServer {
 		}
 	}
 	env := append([]string{"env", "HOME=" + dir, "MINIO_UPDATE=off", "MINIO_ROOT_USER=" + s.AccessKey,
-		"MINIO_ROOT_PASSWORD=" + s.SecretKey}, s.Environ()...)
+		"MINIO_ROOT_PASSWORD=" + s.SecretKey, "MINIO_KMS_SECRET_KEY=lab:" + strings.Repeat("A", 43) + "="},
+		s.Environ()...)
 	log := filepath.Join(dir, "log")
 	server := etcdtest.NewProgram(t, log)
 	server.Start(t, append(append(env, filepath.Join(programs, name)), args...)...)
-	s.Client = s.As(t, s.AccessKey, s.SecretKey)
-	until(t, name+" to answer", func() bool {
+	s.await(t, server, log)
+	return s
+}
+
+// await returns when the server responds.
+func (s *labServer) await(t *testing.T, server *etcdtest.Program, log string) {
+	t.Helper()
+	until(t, s.Endpoint+" to respond", func() bool {
 		if !server.Running() {
-			t.Fatalf("%s has ended: %s", name, read(t, log))
+			t.Fatalf("the server of %s has ended: %s", s.Endpoint, read(t, log))
 		}
 		_, err := s.Client.ListBuckets(t.Context(), nil)
 		return err == nil
 	})
-	return s
 }
 
 // newBucket creates a bucket that is plain, versioned, lockable, or locked in the mode with this name.
@@ -104,11 +118,13 @@ var deviations = map[string]string{
 	"weed Missing": "it returns a folder as an object", "weed Keys": "it takes a backslash for a slash",
 	"rclone Missing": "it deletes a folder as an object",
 	"rclone Exists":  "it overwrites", "rclone ConcurrentPuts": "it overwrites",
+	"ceph ConcurrentPuts": "an upload in parts overwrites", "ceph versioned Exists": "it adds a version",
 }
 
 func TestLabStores(t *testing.T) {
 	for name, kinds := range map[string][]string{
 		"weed": {"plain"}, "rclone": {"plain"}, "minio": {"plain", "versioned", "GOVERNANCE", "COMPLIANCE"},
+		"ceph": {"plain", "versioned", "COMPLIANCE"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -121,7 +137,8 @@ func TestLabStores(t *testing.T) {
 				}
 				t.Run(kind+" suite", func(t *testing.T) {
 					storagetest.Run(t, func(t *testing.T) storage.Store {
-						if why := deviations[name+" "+path.Base(t.Name())]; why != "" {
+						test := path.Base(t.Name())
+						if why := cmp.Or(deviations[name+" "+test], deviations[name+" "+kind+" "+test]); why != "" {
 							t.Skip(why)
 						}
 						s, err := adapter.New(t.Context(), adapter.Options{Bucket: server.newBucket(t, kind), Prefix: "etcd",
@@ -137,35 +154,124 @@ func TestLabStores(t *testing.T) {
 	}
 }
 
-// Each policy of deploy/iam is enough for its job, also in a store without a prefix.
+// roles are the policies of deploy/iam.
+var roles = []string{"backup", "verify", "retention", "restore"}
+
+// shippedPolicies returns the function that fills in the policy of a role.
+func (s *site) shippedPolicies(prefix string) func(role string) string {
+	return func(role string) string {
+		return strings.NewReplacer("BUCKET", s.bucket, "PREFIX/", prefix, " ", "", "\n", "").
+			Replace(string(read(s.t, "../deploy/iam/"+role+".json")))
+	}
+}
+
+// usualPolicy returns a function that gives every role the usual rights, and further statements.
+func (s *site) usualPolicy(further ...any) func(role string) string {
+	policy, err := json.Marshal(map[string]any{"Version": "2012-10-17", "Statement": append(further, map[string]any{
+		"Effect": "Allow", "Action": usualRights,
+		"Resource": []string{"arn:aws:s3:::" + s.bucket, "arn:aws:s3:::" + s.bucket + "/*"}})})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return func(string) string { return string(policy) }
+}
+
+// grantOnMinIO returns the function that gives the site a session with the policy of a role.
+func (s *labServer) grantOnMinIO(site *site, policyOf func(role string) string) (as func(role string)) {
+	client := sts.New(sts.Options{Region: s.Region, BaseEndpoint: &s.Endpoint,
+		Credentials: s.Client.Options().Credentials})
+	return func(role string) {
+		out, err := client.AssumeRole(site.t.Context(), &sts.AssumeRoleInput{Policy: new(policyOf(role)),
+			RoleArn: aws.String("arn:aws:iam::000000000000:role/" + role), RoleSessionName: &role})
+		if err != nil {
+			site.t.Fatal(err)
+		}
+		site.env = append(s.Environ(), "AWS_ACCESS_KEY_ID="+*out.Credentials.AccessKeyId,
+			"AWS_SECRET_ACCESS_KEY="+*out.Credentials.SecretAccessKey, "AWS_SESSION_TOKEN="+*out.Credentials.SessionToken)
+	}
+}
+
+// Each policy of deploy/iam is enough for its job, also in a store without a prefix. So are the usual rights.
 func TestLabStoresPolicies(t *testing.T) {
 	t.Parallel()
-	server := startLabServer(t, "minio")
-	roles := sts.New(sts.Options{Region: server.Region, BaseEndpoint: &server.Endpoint,
-		Credentials: server.Client.Options().Credentials})
-	for _, kind := range []string{"plain", "versioned", "COMPLIANCE", "lockable", "no prefix"} {
-		t.Run(kind, func(t *testing.T) {
-			s, prefix := server.newSite(t, kind), "etcd/"
-			if kind == "no prefix" {
-				s.store, prefix = strings.Replace(s.store, "prefix: etcd, ", "", 1), ""
+	for name, grant := range map[string]func(*labServer, *site, func(string) string) func(string){
+		"minio": (*labServer).grantOnMinIO, "ceph": (*labServer).grantOnCeph,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			server := startLabServer(t, name)
+			for _, kind := range []string{"plain", "versioned", "COMPLIANCE", "lockable", "no prefix"} {
+				t.Run(kind, func(t *testing.T) {
+					s, prefix := server.newSite(t, kind), "etcd/"
+					if kind == "no prefix" {
+						s.store, prefix = strings.Replace(s.store, "prefix: etcd, ", "", 1), ""
+					}
+					if kind == "lockable" {
+						s.lockIn(server.S3Server, s.bucket, "1d")
+						key := s.run("keygen", "--signing", "-f", "sign.key").Exits(t, command.ExitOK).Stdout
+						s.cluster = fmt.Sprintf("    signing_key_file: sign.key\n    signers: [%q]\n", strings.TrimSpace(key))
+					}
+
+					isLocked := kind == "COMPLIANCE" || kind == "lockable"
+					s.live(grant(server, s, s.shippedPolicies(prefix)), isLocked)
+					if isLocked {
+						server.checkLockedInParts(t, s.bucket)
+					}
+				})
 			}
-			if kind == "lockable" {
-				s.lockIn(server.S3Server, s.bucket, "1d")
-				key := s.run("keygen", "--signing", "-f", "sign.key").Exits(t, command.ExitOK).Stdout
-				s.cluster = fmt.Sprintf("    signing_key_file: sign.key\n    signers: [%q]\n", strings.TrimSpace(key))
-			}
-			s.live(func(role string) {
-				policy := strings.NewReplacer("BUCKET", s.bucket, "PREFIX/", prefix, " ", "", "\n", "").
-					Replace(string(read(t, "../deploy/iam/"+role+".json")))
-				out, err := roles.AssumeRole(t.Context(), &sts.AssumeRoleInput{Policy: &policy,
-					RoleArn: aws.String("arn:aws:iam::000000000000:role/" + role), RoleSessionName: &role})
-				if err != nil {
-					t.Fatal(err)
-				}
-				s.env = append(server.Environ(), "AWS_ACCESS_KEY_ID="+*out.Credentials.AccessKeyId,
-					"AWS_SECRET_ACCESS_KEY="+*out.Credentials.SecretAccessKey, "AWS_SESSION_TOKEN="+*out.Credentials.SessionToken)
-			}, kind == "COMPLIANCE" || kind == "lockable")
+
+			t.Run("usual rights", func(t *testing.T) {
+				s := server.newSite(t, "plain")
+				s.live(grant(server, s, s.usualPolicy()), false)
+			})
 		})
+	}
+}
+
+// checkLockedInParts checks that the bucket has databases of several parts, and that the server refuses to delete them.
+func (s *labServer) checkLockedInParts(t *testing.T, bucket string) {
+	t.Helper()
+	out, err := s.Client.ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: &bucket})
+	if err != nil {
+		t.Fatal(err)
+	}
+	inParts := 0
+	for _, v := range out.Versions {
+		if !strings.Contains(*v.ETag, "-") {
+			continue
+		}
+		inParts++
+		if _, err := s.Client.DeleteObject(t.Context(),
+			&s3.DeleteObjectInput{Bucket: &bucket, Key: v.Key, VersionId: v.VersionId}); err == nil {
+			t.Errorf("%s was not locked", *v.Key)
+		}
+	}
+	if inParts == 0 {
+		t.Error("no object was uploaded in parts")
+	}
+}
+
+// A policy that demands server-side encryption lets a backup of several parts pass, and a denial names the setting.
+func TestLabStoresEncryption(t *testing.T) {
+	t.Parallel()
+	server := startLabServer(t, "minio")
+	s := server.newSite(t, "plain")
+	plain := s.store
+	for _, sse := range []string{"AES256", "aws:kms"} {
+		server.grantOnMinIO(s, s.usualPolicy(map[string]any{
+			"Effect": "Deny", "Action": []string{"s3:PutObject"}, "Resource": []string{"arn:aws:s3:::" + s.bucket + "/*"},
+			"Condition": map[string]any{"StringNotEquals": map[string]string{"s3:x-amz-server-side-encryption": sse}},
+		}))("backup")
+		s.store = plain
+		s.configure()
+		s.run("config", "check").Exits(t, command.ExitUsage, "set sse")
+
+		s.store = strings.Replace(plain, "}}", fmt.Sprintf(", sse: %q}}", sse), 1)
+		s.configure()
+		s.run("verify", "dcs", s.backup().ID).Exits(t, command.ExitOK)
+
+		server.grantOnMinIO(s, s.shippedPolicies("etcd/"))("backup")
+		s.backup()
 	}
 }
 

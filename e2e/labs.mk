@@ -6,6 +6,8 @@ RCLONE         := $(CACHE)/rclone-$(RCLONE_VERSION)/bin/rclone
 # The S3 servers of lab-stores. The directory gets a new number when the packages change.
 STORE_PACKAGES := minio-server=2025.01.20.14.49.07 seaweedfs=4.18 rclone=$(RCLONE_VERSION)
 STORES         := $(CACHE)/stores-1
+CEPH_PACKAGES  := ceph-mon ceph-osd ceph-base ceph-common radosgw
+CEPH           := $(CACHE)/ceph-1
 AZURITE_VERSION := 3.38.0
 AZURITE         := $(CACHE)/azurite-$(AZURITE_VERSION)/node_modules/.bin/azurite-blob
 VAULT_VERSION   := 2.0.1
@@ -135,10 +137,19 @@ $(KUBE):
 	  $(foreach p,server node client,kubernetes-$(p)=$(KUBE_VERSION))
 	mv $@.part $@
 
-lab-stores: servers $(STORES)/bin/minio $(AZURITE) $(VAULT) ## the store suite and the life of a cluster on MinIO, SeaweedFS, rclone and Azurite; Vault through a restore (needs micromamba and npm)
+lab-stores: servers $(STORES)/bin/minio $(CEPH) $(AZURITE) $(VAULT) ## the store suite and the life of a cluster on MinIO, Ceph, SeaweedFS, rclone and Azurite; Vault through a restore (root, Debian, micromamba, npm)
 	$(GO) build -o /dev/null ./cmd/requorum # downloads its modules, because the tests have no DNS
-	REQUORUM_LAB_STORES=$(STORES)/bin REQUORUM_LAB_AZURITE=$(AZURITE) REQUORUM_LAB_VAULT=$(VAULT) \
+	REQUORUM_LAB_STORES=$(STORES)/bin REQUORUM_LAB_CEPH=$(CEPH) REQUORUM_LAB_AZURITE=$(AZURITE) REQUORUM_LAB_VAULT=$(VAULT) \
 	  $(GO) test -v -count 1 -timeout 60m -exec $(CURDIR)/e2e/lab_names.sh -run '^TestLab(Stores|Vault)' ./e2e
+
+# Ceph and the libraries that this machine lacks are only unpacked, so that no daemon starts.
+$(CEPH):
+	rm -rf $@.part && mkdir -p $@.part/debs/partial
+	apt-get update -qq
+	apt-get install -qq --download-only --reinstall --no-install-recommends -o Dir::Cache::archives=$@.part/debs \
+	  $(CEPH_PACKAGES)
+	cd $@.part && for p in debs/*.deb; do dpkg -x "$$p" .; done && rm -r debs
+	mv $@.part $@
 
 $(VAULT):
 	@command -v micromamba >/dev/null || { echo "install micromamba: it brings Vault from conda-forge"; exit 1; }

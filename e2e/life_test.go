@@ -43,7 +43,7 @@ func (s *site) live(as func(role string), locked bool) {
 		as(role)
 		return s.run(args...).Exits(t, command.ExitOK)
 	}
-	for _, role := range []string{"backup", "verify", "retention", "restore"} {
+	for _, role := range roles {
 		do(role, "config", "check")
 	}
 	var all []taken
