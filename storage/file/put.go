@@ -13,6 +13,8 @@ import (
 	"sync"
 	"syscall"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/storage"
 )
@@ -224,15 +226,13 @@ func renameIfFree(old, new string) error {
 }
 
 // syncParents syncs dir and its parents down from the store's directory. All of them, always: a directory found there
-// may have been made a moment ago by another process that has not synced its parent yet.
+// may have been made a moment ago by another process that has not synced its parent yet. They are synced at the same
+// time, so that they share a commit of the file system's journal.
 func (s *Store) syncParents(ctx context.Context, dir string) error {
-	for {
-		if err := s.syncDir(ctx, dir); err != nil {
-			return err
-		}
-		if dir == s.dir {
-			return nil
-		}
-		dir = filepath.Dir(dir)
+	var all errgroup.Group
+	for child := ""; child != s.dir; child, dir = dir, filepath.Dir(dir) {
+		parent := dir
+		all.Go(func() error { return s.syncDir(ctx, parent) })
 	}
+	return all.Wait()
 }
