@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd"
@@ -105,8 +106,12 @@ func (r *backupRun) chooseMembers(ctx context.Context) (*clusterState, error) {
 
 	var found []string
 	h := r.history
-	s.line, s.newLine, found, err = r.Repository.ContinueListed(ctx, *r.seen, h.Lines, h.LinesErr, h.Snaps, h.SnapsErr)
-	if err != nil {
+	var choosing sync.WaitGroup
+	choosing.Go(func() {
+		s.line, s.newLine, found, err = r.Repository.ContinueListed(ctx, *r.seen, h.Lines, h.LinesErr, h.Snaps, h.SnapsErr)
+	})
+	continuity := h.RelateRunning(ctx, history.Running{Client: r.Client, Statuses: all}, r.Now())
+	if choosing.Wait(); err != nil {
 		return nil, err
 	}
 
@@ -114,7 +119,7 @@ func (r *backupRun) chooseMembers(ctx context.Context) (*clusterState, error) {
 	for _, text := range found {
 		alerts = append(alerts, message.Text(text))
 	}
-	alerts = r.compareHistory(ctx, s, all, alerts)
+	alerts = r.compareHistory(ctx, s, continuity, alerts)
 	alerts = append(alerts, r.compareClusters(ctx, s)...)
 	for _, a := range alerts {
 		r.alert(ctx, a)

@@ -43,11 +43,11 @@ func (r *backupRun) compareClusters(ctx context.Context, s *clusterState) (alert
 	return alerts
 }
 
-// compareHistory compares the cluster with its latest backup, because its data can show a new history that revision and
-// raft term do not show. The line of a cluster that was started empty is unconfirmed. alerts are those about the line.
-func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []etcd.MemberStatus,
+// compareHistory applies how the cluster relates to its latest backup, because its data can show a new history that
+// revision and raft term do not show. The line of a cluster that was started empty is unconfirmed. alerts are those
+// about the line.
+func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, h history.Continuity,
 	alerts []message.Sentence) []message.Sentence {
-	h := r.history.RelateRunning(ctx, history.Running{Client: r.Client, Statuses: all}, r.Now())
 	// Only their seconds tell the order of two backups of one revision, which can differ in users and roles.
 	if wait := h.Backup.Time.Add(time.Second).Sub(r.Now()); h.Backup.Revision == s.revision && wait <= time.Second {
 		_ = timeout.Sleep(ctx, wait) // the next request notices the end of ctx

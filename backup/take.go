@@ -37,6 +37,7 @@ type TakeOptions struct {
 	Client     *etcd.Client
 	Configured history.ConfiguredCluster // the cluster's members, as far as they are configured
 	Repository *repository.Repository
+	Listed     *history.History // of Repository, if the caller has just loaded it; Import ignores it
 	Spool      Spool
 	Agents     Agents
 	// Files returns the contents of the files to store, and why others are missing, both by path. It can be nil. Import
@@ -112,7 +113,9 @@ func Take(ctx context.Context, o TakeOptions) (Result, error) {
 	ctx = etcd.WithSharedLogins(ctx)
 	r := newBackupRun(o, "backup")
 	return r.finish(ctx, func() (Result, error) {
-		r.history = history.Load(ctx, r.Repository)
+		if r.history = o.Listed; r.history == nil {
+			r.history = history.Load(ctx, r.Repository)
+		}
 		if err := r.checkHolds(); err != nil {
 			return Result{}, err
 		}

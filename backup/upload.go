@@ -46,8 +46,12 @@ func (r *backupRun) receive(ctx context.Context, m etcd.MemberStatus, spool *spo
 	return stream.Size, stream.Version, stream.Close() // this ends the transaction in the member
 }
 
+// confirmEarlyAbove is the stored size from which the data is confirmed during the check, because a store that reads it
+// back needs a while. Smaller data is confirmed together with the facts, which saves a round trip.
+const confirmEarlyAbove = 1 << 20
+
 // upload stores the spool in the first store that takes it, while the spool grows. It compares the sha256 trailer, and
-// asks the store to confirm the data.
+// asks the store to confirm large data.
 func (r *backupRun) upload(ctx context.Context, up *repository.Upload, spool *spoolFile, size int64) error {
 	done := r.startStage(StageUpload, size)
 	var reader *spoolReader
@@ -63,7 +67,9 @@ func (r *backupRun) upload(ctx context.Context, up *repository.Upload, spool *sp
 	}
 	if err == nil {
 		close(spool.uploaded)
-		_, err = up.Confirm(ctx) // now, because a store that reads the data back needs a while
+	}
+	if err == nil && data.StoredBytes > confirmEarlyAbove {
+		_, err = up.Confirm(ctx)
 	}
 	if err != nil {
 		done("failed")
@@ -73,7 +79,7 @@ func (r *backupRun) upload(ctx context.Context, up *repository.Upload, spool *sp
 	return nil
 }
 
-// commit stores the facts, asks the store to confirm them, and writes the manifest: then the backup exists.
+// commit stores the facts, asks the store to confirm all, and writes the manifest: then the backup exists.
 func (r *backupRun) commit(ctx context.Context, source *clusterState, up *repository.Upload, manifest catalog.Manifest,
 	facts catalog.Facts) (catalog.Manifest, error) {
 	for _, err := range repository.StoreErrors(errors.Join(up.Refused()...)) {
@@ -93,10 +99,10 @@ func (r *backupRun) commit(ctx context.Context, source *clusterState, up *reposi
 	if err := up.Facts(ctx, manifest.Revision, facts); err != nil {
 		return manifest, err
 	}
-	if _, err := up.Confirm(ctx); err != nil { // the facts; the data is confirmed
-		return manifest, err
-	}
 	if source.newLine || source.line.Deduced {
+		if _, err := up.Confirm(ctx); err != nil { // no line is opened for a backup that Commit would refuse
+			return manifest, err
+		}
 		if err := r.openLine(ctx, source.line, up.Store()); err != nil {
 			return manifest, err
 		}

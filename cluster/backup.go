@@ -10,6 +10,7 @@ import (
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/config/keyfile"
 	"github.com/requorum/requorum/internal/etcd"
+	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/restore/files"
 	"github.com/requorum/requorum/restore/local"
@@ -92,7 +93,7 @@ func (c *Cluster) PlanBackup(ctx context.Context) (plan BackupPlan, err error) {
 // repository and settled the cluster's name.
 func (c *Cluster) Take(ctx context.Context, repo *repository.Repository, r BackupRequest,
 	reporter backup.Progress) (backup.Result, error) {
-	repo, err := c.ForWriting(ctx, repo)
+	repo, listed, err := c.listForWriting(ctx, repo)
 	if err != nil {
 		return backup.Result{}, err
 	}
@@ -120,12 +121,24 @@ func (c *Cluster) Take(ctx context.Context, repo *repository.Repository, r Backu
 	files.IsEncrypted = repo.IsEncrypting()
 	return backup.Take(ctx, backup.TakeOptions{
 		Cluster: c.Settings.Name, Client: client, Configured: c.Configured(), Repository: repo, Spool: c.Spool(),
-		Agents: facts, Files: files.Collect,
+		Listed: listed, Agents: facts, Files: files.Collect,
 		Prove: r.Prove, Idle: time.Duration(c.Settings.Snapshot.StallTimeout), Config: sanitized, RefuseHeld: r.Held,
 		Moments: r.Moments, File: r.File, ReplaceLine: r.ReplaceLine,
 		Run: r.run, ID: r.ID, Command: c.Command(),
 		Version: c.Session.Version, Host: Hostname(), User: DescribeUser(), Progress: reporter, Log: c.Log(),
 	})
+}
+
+// listForWriting is [Cluster.ForWriting]. If the stored backups decide about encryption, it also returns their history,
+// so that the backup need not list them again.
+func (c *Cluster) listForWriting(ctx context.Context, repo *repository.Repository) (*repository.Repository,
+	*history.History, error) {
+	if !repo.FollowsBackups() {
+		return repo, nil, nil
+	}
+	listed := history.Load(ctx, repo)
+	writer, err := repo.ForWritingListed(ctx, listed.Snaps, listed.SnapsErr)
+	return writer, listed, c.offerEncryption(err)
 }
 
 // manifestConfig returns the configuration of the cluster for manifests, without secrets. It returns nothing if flags

@@ -37,7 +37,7 @@ type Cluster struct {
 	Config   *config.Config
 	Settings *config.Cluster // of this cluster
 
-	// Stores are open already, by name, and shared with other clusters. If nil, each repository opens its own.
+	// Stores are open already, by name, and shared with other clusters. It can be nil.
 	Stores map[string]storage.Store
 	NoPods error // why the members of a StatefulSet are unknown
 
@@ -52,6 +52,7 @@ type Cluster struct {
 	alsoChosen      []string        // see Choosing
 	configuredQueue archive.Queue   // see useConfiguredQueue
 	kept            *keptRepository // see WithOneRepository
+	buckets         *openBuckets    // see openStore; can be nil
 	given           *given          // see OpenRepository; usually nil
 }
 
@@ -66,7 +67,7 @@ func (s *Session) Open(cfg *config.Config, name string) (*Cluster, error) {
 
 // Of is like [Session.Open], but does not ask Kubernetes for the members of a StatefulSet.
 func (s *Session) Of(cfg *config.Config, cl *config.Cluster) *Cluster {
-	return &Cluster{Session: s, Config: cfg, Settings: cl}
+	return &Cluster{Session: s, Config: cfg, Settings: cl, buckets: new(openBuckets)}
 }
 
 // All returns the clusters of a configuration. They share their stores, so an unreachable one is waited for once.
@@ -184,11 +185,8 @@ func (c *Cluster) repositoryOptions(ctx context.Context) (repository.Options, er
 			if err := c.Config.Require("stores." + name); err != nil {
 				return o, err
 			}
-			if s, err = st.OpenRetrying(ctx); err != nil {
+			if s, err = c.openStore(ctx, st); err != nil {
 				return o, err
-			}
-			if st.File == nil { // a directory remembers by itself that it hangs
-				s = storage.BreakOnTimeout(s, c.Session.hanging, st.URL())
 			}
 			if c.Stores != nil { // a command about all clusters waits only once for an unreachable store
 				s = storage.Spare(s, breakerWait, nil)

@@ -17,8 +17,13 @@ import (
 // ForWriting is [repository.Repository.ForWriting], with a refusal that offers the ways to continue.
 func (c *Cluster) ForWriting(ctx context.Context, repo *repository.Repository) (*repository.Repository, error) {
 	writer, err := repo.ForWriting(ctx)
+	return writer, c.offerEncryption(err)
+}
+
+// offerEncryption turns [repository.ErrPlainText] into a refusal with the ways to continue. Other errors stay.
+func (c *Cluster) offerEncryption(err error) error {
 	if !errors.Is(err, repository.ErrPlainText) || c.given != nil { // a given repository has none of the flags below
-		return writer, err
+		return err
 	}
 
 	encrypt := message.After("add --recipient with the public key from requorum keygen")
@@ -29,7 +34,7 @@ func (c *Cluster) ForWriting(ctx context.Context, repo *repository.Repository) (
 	if !c.Session.TakesUnencrypted {
 		inPlain = message.Run("backup", c.Settings.Name).With(message.Switch("--unencrypted"))
 	}
-	return nil, RefusePlainText(err).Offering(encrypt, inPlain.OnlyIf("whoever reads the store may read all keys"))
+	return RefusePlainText(err).Offering(encrypt, inPlain.OnlyIf("whoever reads the store may read all keys"))
 }
 
 // RefusePlainText returns a [repository.ErrPlainText] as a refusal without an offer.

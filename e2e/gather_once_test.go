@@ -96,7 +96,7 @@ func TestListingsOfCommands(t *testing.T) {
 	}
 
 	const (
-		backup  = 3          // whether to encrypt; before the snapshot; after it
+		backup  = 2          // before the snapshot; after it
 		restore = 3 + backup // the plan; before the old data is exchanged; the new line
 	)
 	expect("backup dcs", backup)

@@ -262,12 +262,21 @@ func (sb *storedBackups) readRecentFacts(ctx context.Context, h *history.History
 	snaps := slices.SortedFunc(slices.Values(h.Snaps), func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
 	since := snaps[0].Time.Add(-recentTime)
 	snaps = slices.DeleteFunc(snaps, func(s catalog.Snapshot) bool { return s.Time.Before(since) })
-	complete = h.SnapsErr == nil // another store may have newer ones
+	var chosen []catalog.Snapshot
 	for n := 1; n < 2*len(snaps); n *= 2 {
-		facts, err := sb.readFacts(ctx, snaps[min(n, len(snaps))-1])
-		all, complete = append(all, facts.Agents...), complete && err == nil
+		chosen = append(chosen, snaps[min(n, len(snaps))-1])
 	}
-	return all, complete
+
+	facts, errs := make([]catalog.Facts, len(chosen)), make([]error, len(chosen))
+	var reads sync.WaitGroup
+	for i, snap := range chosen {
+		reads.Go(func() { facts[i], errs[i] = sb.readFacts(ctx, snap) })
+	}
+	reads.Wait()
+	for _, f := range facts {
+		all = append(all, f.Agents...)
+	}
+	return all, h.SnapsErr == nil && errors.Join(errs...) == nil // a store that has failed may have newer backups
 }
 
 // readFacts returns the facts of a backup.

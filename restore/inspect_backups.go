@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/requorum/requorum/internal/decide"
@@ -44,16 +45,25 @@ func (b *recentBackups) manifest(i int) catalog.Manifest {
 	return *b.manifests[i]
 }
 
-// lastWith returns the newest backup for which had is true. It reads one manifest of each day and the oldest one, and
-// then searches between two of them.
-func (b *recentBackups) lastWith(had func(catalog.Manifest) bool) (catalog.Manifest, bool) {
-	lacks, day := -1, time.Time{} // the oldest backup that is known to lack it, and its day
-	for i, s := range b.backups {
-		this := s.Time.Truncate(24 * time.Hour)
-		if i > 0 && i < len(b.backups)-1 && this.Equal(day) {
-			continue
+// readSamples reads the manifests of the last backup of each day and of the oldest one, all at once. It returns their
+// indexes.
+func (b *recentBackups) readSamples() (samples []int) {
+	dayOf := func(i int) time.Time { return b.backups[i].Time.Truncate(24 * time.Hour) }
+	var reads sync.WaitGroup
+	for i := range b.backups {
+		if i == 0 || i == len(b.backups)-1 || !dayOf(i).Equal(dayOf(i-1)) {
+			samples = append(samples, i)
+			reads.Go(func() { b.manifest(i) })
 		}
-		day = this
+	}
+	reads.Wait()
+	return samples
+}
+
+// lastWith returns the newest backup for which had is true. It tries the samples, and searches between two of them.
+func (b *recentBackups) lastWith(had func(catalog.Manifest) bool) (catalog.Manifest, bool) {
+	lacks := -1 // the oldest backup that is known to lack it
+	for _, i := range b.readSamples() {
 		if !had(b.manifest(i)) {
 			lacks = i
 			continue

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,7 +21,7 @@ import (
 type counted struct {
 	Repository
 	manifests map[string]catalog.Manifest
-	read      int
+	read      atomic.Int64
 }
 
 func (*counted) Changes() *archive.Archive { return &archive.Archive{} }
@@ -28,7 +29,7 @@ func (*counted) Changes() *archive.Archive { return &archive.Archive{} }
 func (*counted) RunsOf(context.Context, string, time.Time) ([]catalog.Run, error) { return nil, nil }
 
 func (c *counted) Manifest(_ context.Context, s catalog.Snapshot) (catalog.Manifest, error) {
-	c.read++
+	c.read.Add(1)
 	if c.manifests[s.ID].Keys < 0 {
 		return catalog.Manifest{}, errors.New("unreadable")
 	}
@@ -100,8 +101,8 @@ func TestRefuseUnusual(t *testing.T) {
 			case len(refused) > 1 || len(refused) == 1 && !slices.Contains(strings.Fields(refused[0].Flag), tc.offer):
 				t.Errorf("refused with %v, want the offer of %q", refused, tc.offer)
 			}
-			if repo.read > 20 {
-				t.Errorf("%d manifests were read", repo.read)
+			if repo.read.Load() > 20 {
+				t.Errorf("%d manifests were read", repo.read.Load())
 			}
 		})
 	}

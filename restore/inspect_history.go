@@ -50,20 +50,24 @@ func (sb *storedBackups) loadStores(ctx context.Context) (*storedHistory, error)
 
 func (sb *storedBackups) loadRepository(ctx context.Context, repo Repository) (*storedHistory, error) {
 	h := &storedHistory{}
+	since := sb.Now().Add(-recordsFor)
 	var records repository.RecordList
-	var requests sync.WaitGroup
-	if !sb.skipsRecords {
-		requests.Go(func() { records = repo.ListRecords(ctx, sb.Now().Add(-recordsFor)) })
-	}
-	if h.loaded, sb.given = sb.given, nil; h.loaded == nil {
+	switch h.loaded, sb.given = sb.given, nil; {
+	case h.loaded == nil && sb.skipsRecords:
 		h.loaded = history.Load(ctx, repo)
+	case h.loaded == nil:
+		h.loaded = history.LoadWithRecords(ctx, repo, since)
+		records = h.loaded.ListedRecords()
+	case !sb.skipsRecords:
+		records = h.loaded.Records(ctx, since)
 	}
 	h.History = *h.loaded
 	h.Lines = slices.Clone(h.Lines) // for addJournals
-	requests.Wait()
+	recent := slices.DeleteFunc(records.Runs(), func(run catalog.Run) bool { return run.Started.Before(since) })
 
 	var unread error
-	requests.Go(func() { h.runs, unread = records.Read(ctx, chooseRecords(&h.History, records.Runs(), sb.Now())) })
+	var requests sync.WaitGroup
+	requests.Go(func() { h.runs, unread = records.Read(ctx, chooseRecords(&h.History, recent, sb.Now())) })
 	if !sb.isDrill() { // no client has seen revisions in the sandbox
 		h.listCaptured(ctx)
 	}
@@ -83,7 +87,8 @@ func (h *storedHistory) describe(ctx context.Context, store string, queue archiv
 		s += " of store " + store
 	}
 	if h.Unlisted() != nil {
-		s += "; not every store answered, so there may be more: bring the store back, and repeat this command"
+		s += "; not every store answered, so there may be more: " + history.AdviseUnlisted(h.Unlisted()) +
+			", and repeat this command"
 	}
 	if h.Unlisted() != nil && queue.HasChanges(ctx) {
 		s += "\n  keep spool_dir: its queue has captured changes, which a restore adds to their backup from a store"

@@ -60,20 +60,46 @@ func Load(ctx context.Context, backups Backups) *History {
 	})
 }
 
-// load lists backups and lines into h, after the first steps.
+// LoadWithRecords is [Load], and lists the records since a time meanwhile, for [History.Records].
+func LoadWithRecords(ctx context.Context, backups Backups, since time.Time) *History {
+	var records repository.RecordList
+	var listing sync.WaitGroup
+	listing.Go(func() { records = backups.ListRecords(ctx, since) })
+	h := Load(ctx, backups)
+	listing.Wait()
+	h.memo.store("records", records)
+	return h
+}
+
+// load lists backups and lines into h, after the first steps. The manifests of the backups are read beside the lines.
 func (h *History) load(ctx context.Context, first ...func() error) *History {
 	h.Began, h.memo = time.Now(), new(memo)
-	runInOrder(ctx, append(first, func() error {
-		h.Snaps, h.SnapsErr = h.Backups.Snapshots(ctx)
-		return h.SnapsErr
+	finish := func() ([]catalog.Snapshot, error) { return nil, nil }
+	runInOrder(ctx, append(first, func() (err error) {
+		_, _ = finish() // of an earlier listing, which this one replaces
+		finish, err = beginSnapshots(ctx, h.Backups)
+		return err
 	}, func() error {
 		h.Lines, h.LinesErr = h.Backups.Lines(ctx)
 		return h.LinesErr
 	})...)
+	h.Snaps, h.SnapsErr = finish()
+	return h.markSnaps()
+}
 
+func (h *History) markSnaps() *History {
 	catalog.Mark(h.Snaps, h.Lines)
 	h.Marks.Apply(h.Snaps)
 	return h
+}
+
+// beginSnapshots is [repository.Repository.BeginSnapshots] for any backups.
+func beginSnapshots(ctx context.Context, backups Backups) (result func() ([]catalog.Snapshot, error), unlisted error) {
+	if repo, ok := backups.(*repository.Repository); ok {
+		return repo.BeginSnapshots(ctx)
+	}
+	snaps, err := backups.Snapshots(ctx)
+	return func() ([]catalog.Snapshot, error) { return snaps, err }, err
 }
 
 // runInOrder runs each step after the one before it. If a step takes half of the time until the deadline of ctx, the
@@ -103,10 +129,21 @@ func runInOrder(ctx context.Context, steps ...func() error) {
 // Reload lists the same stores anew.
 func (h *History) Reload(ctx context.Context) *History { return Load(ctx, h.Backups) }
 
-// ReloadBackups is [History.Reload], but it keeps the holds and marks. That is not enough for deleting.
+// ReloadBackups is [History.Reload], but it keeps the holds and marks, and the lines unless a backup is new. That is not
+// enough for deleting.
 func (h *History) ReloadBackups(ctx context.Context) *History {
 	next := *h
-	return next.load(ctx)
+	if h.Unlisted() != nil { // a store that hangs must leave time for the lines of the others
+		return next.load(ctx)
+	}
+
+	next.memo = new(memo)
+	next.Snaps, next.SnapsErr = h.Backups.Snapshots(ctx)
+	isSame := func(a, b catalog.Snapshot) bool { return a.Prefix == b.Prefix }
+	if !slices.EqualFunc(h.Snaps, next.Snaps, isSame) {
+		next.Lines, next.LinesErr = h.Backups.Lines(ctx)
+	}
+	return next.markSnaps()
 }
 
 // WithSnaps returns the same history with other backups, such as those of one store.

@@ -93,10 +93,29 @@ func decideFor(ctx context.Context, f encryptionFacts, stores []Named) ([]age.Re
 // An identity implies its recipient for the first backup, and if it is the only recipient of the newest one. Any other
 // error means that a store or the identity could not be read. A directory that ignores file modes counts as a bucket.
 func (r *Repository) ForWriting(ctx context.Context) (*Repository, error) {
-	f := encryptionFacts{recipients: r.recipients, unencrypted: r.options.Unencrypted, buckets: r.buckets}
+	if !r.FollowsBackups() {
+		return r.ForWritingListed(ctx, nil, nil)
+	}
+
+	var backups []catalog.Snapshot
+	var unlisted error
+	var listing sync.WaitGroup
+	listing.Go(func() { backups, unlisted = r.Snapshots(ctx) })
+	lines, _ := r.Lines(ctx) // without its line, a backup is no import
+	listing.Wait()
+	catalog.Mark(backups, lines)
+	return r.ForWritingListed(ctx, backups, unlisted)
+}
+
+// ForWritingListed is [Repository.ForWriting] with what [Repository.Snapshots] has just returned, marked by
+// [catalog.Mark].
+func (r *Repository) ForWritingListed(ctx context.Context, backups []catalog.Snapshot, unlisted error) (
+	*Repository, error) {
+	f := encryptionFacts{recipients: r.recipients, unencrypted: r.options.Unencrypted, buckets: r.buckets,
+		unlisted: unlisted}
 	if r.FollowsBackups() {
 		f.identities, f.identityErr = r.identities()
-		if err := r.readNewest(ctx, &f); err != nil {
+		if err := r.readNewest(ctx, backups, &f); err != nil {
 			return nil, err
 		}
 	}
@@ -116,13 +135,7 @@ func (r *Repository) FollowsBackups() bool { return len(r.recipients) == 0 && !r
 func (r *Repository) IsEncrypting() bool { return len(r.recipients) > 0 }
 
 // readNewest adds the newest backup of this etcd to f.
-func (r *Repository) readNewest(ctx context.Context, f *encryptionFacts) error {
-	var backups []catalog.Snapshot
-	var listing sync.WaitGroup
-	listing.Go(func() { backups, f.unlisted = r.Snapshots(ctx) })
-	lines, _ := r.Lines(ctx) // without its line, a backup is no import
-	listing.Wait()
-	catalog.Mark(backups, lines)
+func (r *Repository) readNewest(ctx context.Context, backups []catalog.Snapshot, f *encryptionFacts) error {
 	newest, isFound := NewestWritten(backups)
 
 	if isFound {

@@ -24,21 +24,27 @@ func (r *Repository) Lines(ctx context.Context) ([]catalog.Line, error) {
 	accepted, archived := make([][]string, len(r.stores)), make([][]catalog.Line, len(r.stores))
 	err := r.each(r.stores, func(i int, s Named) error {
 		found[i] = map[string]catalog.Line{}
-		var bad []error
+		var objects []storage.Object
 		for o, err := range listInForce(ctx, s.Store, catalog.LinesPrefix, "") {
 			if err != nil {
-				return errors.Join(append(bad, err)...)
+				return err
 			}
 			if id, ok := catalog.ParseAcceptanceKey(o.Key); ok {
 				accepted[i] = append(accepted[i], id)
+			} else if _, _, ok := catalog.ParseLineKey(o.Key); ok {
+				objects = append(objects, o)
+			}
+		}
+		texts, unread := make([][]byte, len(objects)), make([]error, len(objects))
+		readAtOnce(len(objects), func(n int) { texts[n], unread[n] = get(ctx, s.Store, objects[n].Key) })
+
+		var bad []error
+		for n, o := range objects {
+			id, t, _ := catalog.ParseLineKey(o.Key)
+			if _, again := found[i][id]; again { // two backups may have opened it at once
 				continue
 			}
-			id, t, ok := catalog.ParseLineKey(o.Key)
-			if _, again := found[i][id]; !ok || again { // two backups may have opened it at once
-				continue
-			}
-			l := catalog.Line{Line: id, Time: t}
-			b, err := get(ctx, s.Store, o.Key)
+			l, b, err := catalog.Line{Line: id, Time: t}, texts[n], unread[n]
 			if errors.Is(err, storage.ErrArchived) {
 				if l, err = r.deduceArchivedLine(ctx, s, l); err == nil {
 					archived[i] = append(archived[i], l)
@@ -205,7 +211,9 @@ func (r *Repository) newest(ctx context.Context, lines []catalog.Line, snaps []c
 			since = seen.Time
 		}
 	}
-	runs, err := r.runs(ctx, since, maxRecords)
+	runs, err := r.readRevisions(ctx, since, slices.DeleteFunc(slices.Clone(lines), func(l catalog.Line) bool {
+		return !matters(l)
+	}))
 	unknown = errors.Join(unknown, err)
 	imports := map[string]bool{}
 	for _, l := range lines {
@@ -217,6 +225,37 @@ func (r *Repository) newest(ctx context.Context, lines []catalog.Line, snaps []c
 		}
 	}
 	return newest, unknown
+}
+
+// readRevisions returns the records since a time that can have the highest revision of the candidate lines.
+//
+// serve records an observation each hour, with the line that [Repository.Continue] returns after the earlier ones. So
+// if the last observation is of the only candidate, no earlier one is higher.
+func (r *Repository) readRevisions(ctx context.Context, since time.Time, candidates []catalog.Line) (
+	[]catalog.Run, error) {
+	listed := r.ListRecords(ctx, since)
+	all := slices.DeleteFunc(listed.Runs(), func(run catalog.Run) bool {
+		return run.Kind == "expire" || run.Kind == "verify" // they do not ask the cluster
+	})
+	all = all[max(0, len(all)-maxRecords):]
+
+	isObservation := func(run catalog.Run) bool { return run.Kind == catalog.WatchRecords }
+	var last []catalog.Run
+	for _, run := range slices.Backward(all) {
+		if !isObservation(run) || !slices.ContainsFunc(last, isObservation) {
+			last = append(last, run)
+		}
+	}
+	if len(candidates) == 1 && len(last) < len(all) {
+		runs, err := listed.Read(ctx, last)
+		isOfCandidate := func(run catalog.Run) bool {
+			return isObservation(run) && run.Seen != nil && run.Seen.Line == candidates[0].Line
+		}
+		if err == nil && slices.ContainsFunc(runs, isOfCandidate) {
+			return runs, nil
+		}
+	}
+	return listed.Read(ctx, all)
 }
 
 // isAnswered reports whether at least one store answered, if err is the error of a request to all stores. A new

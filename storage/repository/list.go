@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/requorum/requorum/internal/archive"
@@ -21,16 +22,35 @@ import (
 // If a store cannot be listed, the error contains its [StoreError], and the backups of the other stores are valid. They
 // can be shown, but must not be the reason to delete anything.
 func (r *Repository) Snapshots(ctx context.Context) ([]catalog.Snapshot, error) {
-	found := make([][]catalog.Snapshot, len(r.stores))
+	result, _ := r.BeginSnapshots(ctx)
+	return result()
+}
+
+// BeginSnapshots is [Repository.Snapshots] in two steps. It returns when the listings of all stores have ended, with
+// their errors. The caller can then list what must be newer than the backups, and must call result, which waits for the
+// manifests.
+func (r *Repository) BeginSnapshots(ctx context.Context) (result func() ([]catalog.Snapshot, error), unlisted error) {
+	found, failures := make([][]catalog.Snapshot, len(r.stores)), make([]error, len(r.stores))
 	survey := r.trust.Begin()
-	err := r.each(r.stores, func(i int, s Named) error {
+	var reading sync.WaitGroup
+	unlisted = r.each(r.stores, func(i int, s Named) error {
 		snaps, err := r.scan(ctx, s)
-		if unread := survey.Read(ctx, r.trust.Views[i], snaps); unread != nil {
-			return unread
-		}
-		found[i] = snaps
+		reading.Go(func() {
+			if failures[i] = survey.Read(ctx, r.trust.Views[i], snaps); failures[i] == nil {
+				found[i], failures[i] = snaps, err
+			}
+		})
 		return err
 	})
+	return func() ([]catalog.Snapshot, error) {
+		reading.Wait()
+		return r.merge(ctx, survey, found, r.each(r.stores, func(i int, _ Named) error { return failures[i] }))
+	}, unlisted
+}
+
+// merge returns the backups that count among those of each store. err has the failures of the stores.
+func (r *Repository) merge(ctx context.Context, survey *archive.Surveyor, found [][]catalog.Snapshot, err error) (
+	[]catalog.Snapshot, error) {
 	if err != nil {
 		err = r.listingError("listing backups", err)
 	}

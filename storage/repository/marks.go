@@ -18,7 +18,7 @@ var ErrProtected = errors.New("it is protected")
 func (r *Repository) Marks(ctx context.Context) (catalog.Marks, error) {
 	found := make([][]catalog.BackupMark, len(r.stores))
 	err := r.each(r.stores, func(i int, s Named) (err error) {
-		found[i], err = r.listMarks(ctx, s)
+		found[i], err = r.listMarks(storage.WithHistoryNext(ctx), s) // marks are about backups, which are listed next
 		return err
 	})
 	var all catalog.Marks

@@ -8,8 +8,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/message"
@@ -18,7 +19,7 @@ import (
 )
 
 // readers is the number of small objects that are read at once.
-const readers = 8
+const readers = 32
 
 // Record writes the record of a run to every store. An error names the stores that failed; it is [ErrNoStore] if all
 // did. If two attempts of a run began in the same second and have the same outcome, a store keeps the first record.
@@ -39,7 +40,7 @@ func (r *Repository) Record(ctx context.Context, run catalog.Run) error {
 // Runs returns the records of runs that started at since or later, oldest first. The error is about records that could
 // not be read; the others are valid.
 func (r *Repository) Runs(ctx context.Context, since time.Time) ([]catalog.Run, error) {
-	return r.runs(ctx, since, 0)
+	return readAll(ctx, r, "records", catalog.RunsPrefix, catalog.RunsSince(since), isRecord, r.parseRun)
 }
 
 // RunsOf is [Repository.Runs] for one kind. It reads no records of other kinds.
@@ -48,12 +49,7 @@ func (r *Repository) RunsOf(ctx context.Context, kind string, since time.Time) (
 		run, ok := catalog.ParseRunKey(key)
 		return ok && run.Kind == kind
 	}
-	return readAll(ctx, r, "records", catalog.RunsPrefix, catalog.RunsSince(since), of, 0, r.parseRun)
-}
-
-// runs reads only the newest records if limit is above zero.
-func (r *Repository) runs(ctx context.Context, since time.Time, limit int) ([]catalog.Run, error) {
-	return readAll(ctx, r, "records", catalog.RunsPrefix, catalog.RunsSince(since), isRecord, limit, r.parseRun)
+	return readAll(ctx, r, "records", catalog.RunsPrefix, catalog.RunsSince(since), of, r.parseRun)
 }
 
 func isRecord(key string) bool {
@@ -110,7 +106,7 @@ func (r *Repository) Holds(ctx context.Context) ([]catalog.Hold, error) {
 		_, ok := catalog.ParseHoldKey(key)
 		return ok
 	}
-	holds, err := readAll(ctx, r, "holds", catalog.HoldsPrefix, "", isHold, 0, catalog.ParseHold)
+	holds, err := readAll(ctx, r, "holds", catalog.HoldsPrefix, "", isHold, catalog.ParseHold)
 	return slices.DeleteFunc(holds, func(h catalog.Hold) bool {
 		return r.hasFinished(ctx, h.Run, h.Started.AddDate(0, 0, -1)) // another machine's clock can be behind
 	}), err
@@ -164,15 +160,11 @@ func (r *Repository) refuseHeld(ctx context.Context) error {
 }
 
 // readAll reads the wanted objects below prefix whose keys are greater than after, in the order of their keys. Each
-// comes from the first store that can return it. If limit is above zero, only the last ones are read.
+// comes from the first store that can return it.
 func readAll[T any](ctx context.Context, r *Repository, what, prefix, after string, wanted func(key string) bool,
-	limit int, parse func(key string, b []byte) (T, error)) ([]T, error) {
+	parse func(key string, b []byte) (T, error)) ([]T, error) {
 	holders, errList := r.listHolders(ctx, prefix, after, wanted)
-	keys := slices.Sorted(maps.Keys(holders))
-	if limit > 0 && len(keys) > limit {
-		keys = keys[len(keys)-limit:]
-	}
-	values, err := readKeys(ctx, holders, keys, parse)
+	values, err := readKeys(ctx, holders, slices.Sorted(maps.Keys(holders)), parse)
 	if err := errors.Join(errList, err); err != nil {
 		return values, r.listingError(what, err)
 	}
@@ -207,16 +199,7 @@ func (r *Repository) listHolders(ctx context.Context, prefix, after string, want
 func readKeys[T any](ctx context.Context, holders map[string][]Named, keys []string,
 	parse func(key string, b []byte) (T, error)) (good []T, _ error) {
 	values, errs := make([]T, len(keys)), make([]error, len(keys))
-	slots := make(chan struct{}, readers)
-	var wg sync.WaitGroup
-	for i, key := range keys {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			values[i], errs[i] = readOne(ctx, holders[key], key, parse)
-		})
-	}
-	wg.Wait()
+	readAtOnce(len(keys), func(i int) { values[i], errs[i] = readOne(ctx, holders[keys[i]], keys[i], parse) })
 	for i, v := range values {
 		isRecord := strings.HasPrefix(keys[i], catalog.RunsPrefix)
 		if errs[i] == nil {
@@ -226,6 +209,16 @@ func readKeys[T any](ctx context.Context, holders map[string][]Named, keys []str
 		}
 	}
 	return good, errors.Join(errs...)
+}
+
+// readAtOnce calls read for each index below n, with several calls at once.
+func readAtOnce(n int, read func(i int)) {
+	var group errgroup.Group
+	group.SetLimit(readers)
+	for i := range n {
+		group.Go(func() error { read(i); return nil })
+	}
+	_ = group.Wait() // each call keeps its own error
 }
 
 func readOne[T any](ctx context.Context, stores []Named, key string,

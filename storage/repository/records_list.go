@@ -3,6 +3,7 @@ package repository
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"maps"
 	"slices"
 	"time"
@@ -18,11 +19,28 @@ type RecordList struct {
 	holders map[string][]Named // by key
 	since   time.Time
 	err     error // of the listing
+
+	recalledUntil time.Time // the keys of earlier runs are from the cache; see records_cache.go
 }
 
 // ListRecords lists the records of runs that started at since or later. [RecordList.Read] reports the stores that could
 // not be listed.
 func (r *Repository) ListRecords(ctx context.Context, since time.Time) RecordList {
+	if l, ok := r.recallRecords(ctx, since); ok {
+		return l
+	}
+	return r.listRecordsAnew(ctx, since)
+}
+
+// listRecordsAnew is [Repository.ListRecords] without the keys in the cache, which it replaces.
+func (r *Repository) listRecordsAnew(ctx context.Context, since time.Time) RecordList {
+	began := r.now()
+	l := r.listRecords(ctx, since)
+	l.remember(began)
+	return l
+}
+
+func (r *Repository) listRecords(ctx context.Context, since time.Time) RecordList {
 	all := func(string) bool { return true }
 	holders, err := r.listHolders(storage.WithUniformNames(ctx), catalog.RunsPrefix, catalog.RunsSince(since), all)
 	return RecordList{repo: r, holders: holders, since: since, err: err}
@@ -73,6 +91,9 @@ func (l RecordList) read(ctx context.Context, chosen []catalog.Run, keysOf ...fu
 		}
 	}
 	runs, err := readKeys(ctx, l.holders, keys, l.repo.parseAcknowledged)
+	if !l.recalledUntil.IsZero() && errors.Is(err, fs.ErrNotExist) { // it was removed after the cache had its key
+		return l.repo.listRecordsAnew(ctx, l.since).read(ctx, chosen, keysOf...)
+	}
 	if err := errors.Join(l.err, err); err != nil {
 		return runs, l.repo.listingError("records", err)
 	}

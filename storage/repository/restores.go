@@ -12,8 +12,12 @@ import (
 // Restores returns the last record of each restore, rollback and replacement of a member, oldest first, with its
 // acknowledgement if there is one. The error is about records that could not be read; the others are valid.
 func (r *Repository) Restores(ctx context.Context) ([]catalog.Run, error) {
-	read, err := r.withAcknowledgements(ctx, time.Time{},
-		catalog.RestoreRecords, catalog.RollbackRecords, catalog.ReplaceRecords)
+	return r.ListRecords(ctx, time.Time{}).Restores(ctx)
+}
+
+// Restores is [Repository.Restores] for the listed records.
+func (l RecordList) Restores(ctx context.Context) ([]catalog.Run, error) {
+	read, err := l.readKinds(ctx, catalog.RestoreRecords, catalog.RollbackRecords, catalog.ReplaceRecords)
 	var runs []catalog.Run
 	for _, run := range read {
 		runs = slices.DeleteFunc(runs, func(earlier catalog.Run) bool { return earlier.ID == run.ID })
@@ -25,14 +29,11 @@ func (r *Repository) Restores(ctx context.Context) ([]catalog.Run, error) {
 // Doubts returns the records of suspicious backups since the given time, oldest first, with their acknowledgements. The
 // error is about records that could not be read; the others are valid.
 func (r *Repository) Doubts(ctx context.Context, since time.Time) ([]catalog.Run, error) {
-	return r.withAcknowledgements(ctx, since, catalog.DoubtRecords)
+	return r.ListRecords(ctx, since).readKinds(ctx, catalog.DoubtRecords)
 }
 
-// withAcknowledgements returns the records of these kinds that started at since or later, the oldest first.
-func (r *Repository) withAcknowledgements(ctx context.Context, since time.Time, kinds ...string) (
-	[]catalog.Run, error,
-) {
-	l := r.ListRecords(ctx, since)
+// readKinds returns the listed records of these kinds with their acknowledgements, the oldest first.
+func (l RecordList) readKinds(ctx context.Context, kinds ...string) ([]catalog.Run, error) {
 	return l.ReadAcknowledged(ctx, slices.DeleteFunc(l.Runs(), func(run catalog.Run) bool {
 		return !slices.Contains(kinds, run.Kind)
 	}))
@@ -40,7 +41,7 @@ func (r *Repository) withAcknowledgements(ctx context.Context, since time.Time, 
 
 // ReadAcknowledged is [RecordList.Read], and adds the acknowledgements.
 func (l RecordList) ReadAcknowledged(ctx context.Context, chosen []catalog.Run) ([]catalog.Run, error) {
-	read, err := l.read(ctx, chosen, catalog.AcknowledgementKey, catalog.RunKey)
+	read, err := l.withLateAcknowledgements(ctx, chosen).read(ctx, chosen, catalog.AcknowledgementKey, catalog.RunKey)
 	var runs []catalog.Run
 	known := map[string]*catalog.Acknowledgement{} // by the key of the record
 	for _, run := range read {

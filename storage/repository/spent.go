@@ -12,6 +12,9 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
+// deletionsAtOnce is the number of records that are deleted at once.
+const deletionsAtOnce = 8
+
 // Spent contains the records in one store that are not needed any more.
 type Spent struct {
 	Store string
@@ -81,7 +84,7 @@ func (r *Repository) RemoveSpent(ctx context.Context, of Spent) (removed []catal
 	s := stores[0]
 	gone := make([]bool, len(of.Runs))
 	group, inside := errgroup.WithContext(ctx)
-	group.SetLimit(readers)
+	group.SetLimit(deletionsAtOnce)
 	for i, run := range of.Runs {
 		group.Go(func() error {
 			if inside.Err() != nil {

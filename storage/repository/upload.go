@@ -2,6 +2,7 @@ package repository
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -9,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"filippo.io/age"
@@ -178,15 +180,16 @@ func (u *Upload) Confirm(ctx context.Context) (catalog.Proof, error) {
 	if u.data == nil {
 		return catalog.Proof{}, fmt.Errorf("backup %s: its data is not stored yet", u.snap.ID)
 	}
-	for _, o := range []*uploaded{u.data, u.facts} {
-		if o == nil || o.confirmed != "" {
-			continue
+	var errs [2]error
+	var both sync.WaitGroup
+	for i, o := range []*uploaded{u.data, u.facts} {
+		if o != nil && o.confirmed == "" {
+			both.Go(func() { o.confirmed, errs[i] = u.r.confirm(ctx, u.store, u.snap, o.Object, o.checksum) })
 		}
-		how, err := u.r.confirm(ctx, u.store, u.snap, o.Object, o.checksum)
-		if err != nil {
-			return catalog.Proof{}, err
-		}
-		o.confirmed = how
+	}
+	both.Wait()
+	if err := cmp.Or(errs[0], errs[1]); err != nil {
+		return catalog.Proof{}, err
 	}
 	return catalog.Proof{Name: "stored bytes", OK: true, Where: "stored", Detail: u.data.confirmed}, nil
 }
@@ -221,9 +224,15 @@ func (u *Upload) commit(ctx context.Context, m catalog.Manifest) (catalog.Manife
 	if err := u.setRevision(m.Revision); err != nil {
 		return m, err
 	}
+	var hidden error
+	var listing sync.WaitGroup
+	listing.Go(func() { hidden = refuseHiddenBackup(ctx, u.store.Store, u.snap, u.data.Key) })
 	proof, err := u.Confirm(ctx)
-	if err != nil {
+	if listing.Wait(); err != nil {
 		return m, err
+	}
+	if hidden != nil {
+		return m, &StoreError{u.store.Name, hidden}
 	}
 	m.Format, m.Cluster = catalog.Format, u.r.cluster
 	m.Line, m.ID, m.Time = u.snap.Line, u.snap.ID, u.snap.Time
@@ -245,9 +254,6 @@ func (u *Upload) commit(ctx context.Context, m catalog.Manifest) (catalog.Manife
 	b, err := m.Encode()
 	if err != nil {
 		return m, err
-	}
-	if err := refuseHiddenBackup(ctx, u.store.Store, u.snap, m.Data.Key); err != nil {
-		return m, &StoreError{u.store.Name, err}
 	}
 	if ctx.Err() != nil {
 		return m, context.Cause(ctx)
