@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -41,6 +42,10 @@ func newAgedSite(t testing.TB, program string, age storeAge) *agedSite {
 	etcdtest.Put(t, s.servers.Client(t), "/first", "x")
 	s.run(t, "init", "dcs", "--endpoints", s.servers.Endpoints()[0], "--store", s.bucket.server.URL(s.bucket.name),
 		"--encrypt", "--spool-dir", s.spool(), "--allow-tmpfs-spool").Exits(t, command.ExitOK)
+
+	if age.period() == day {
+		s = s.withConfig(t, fmt.Sprintf("snapshot: %q", config.DefaultSnapshot), `snapshot: "@daily"`)
+	}
 
 	w := newPastWriter(t, s, age)
 	w.writeStore(t)
@@ -83,6 +88,16 @@ func (s *agedSite) newPath(t testing.TB) string {
 	dir, err := os.MkdirTemp(s.dir, "output-")
 	must(t, err)
 	return filepath.Join(dir, "new")
+}
+
+// withNewPath returns the arguments of a command with a path in the place of the constant newPath, if they have it.
+func (s *agedSite) withNewPath(t testing.TB, args []string) []string {
+	t.Helper()
+	args = slices.Clone(args)
+	if i := slices.Index(args, newPath); i >= 0 {
+		args[i] = s.newPath(t)
+	}
+	return args
 }
 
 func (s *agedSite) start(t testing.TB, args ...string) *command.Command {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -13,9 +12,12 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/backup/capture"
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/archive"
 	"github.com/requorum/requorum/internal/dbfile"
@@ -33,21 +35,28 @@ const (
 	recordsFor = 90 * day                    // as expire keeps them
 )
 
-// A storeAge describes a store with a backup for each hour, the changes between them, and three records an hour. The
-// changes of each hour are joined, except those after the last backup, which is an hour old.
+// A storeAge describes a store with regular backups, the changes between them, and their records. The next backup is
+// due, so as many changes as possible follow the last one.
 type storeAge struct {
-	hours   int  // with a backup
-	expired bool // what the retention gave up is deleted when it is due; otherwise it is only marked
+	hours      int  // since the first backup
+	every      int  // hours from one backup to the next
+	expired    bool // what the retention gave up is deleted when it is due; otherwise it is only marked
+	neighbours int  // other clusters in the bucket
 
-	// joinedSegments is the number of segments in a joined object, and divides perHour. Fewer than perHour save the time
-	// to seal them, and matter only to commands that read whole hours.
-	joinedSegments int64
+	// detailedHours is the number of last hours with a segment for each interval. An earlier hour has one segment, which
+	// saves the time to seal them, and matters only to commands that read it.
+	detailedHours int
+	// isReleased means that [command.SeventhRelease] has written the store. It joins changes only after a backup.
+	isReleased bool
 }
 
 var (
-	week = storeAge{hours: 167, joinedSegments: 1}
-	year = storeAge{hours: 365 * 24, expired: true, joinedSegments: 1}
+	week  = storeAge{hours: 167, every: 1, detailedHours: 1}
+	daily = storeAge{hours: 168, every: 24, detailedHours: 1}
+	year  = storeAge{hours: 365 * 24, every: 1, expired: true, detailedHours: 1}
 )
+
+func (a storeAge) period() time.Duration { return time.Duration(a.every) * time.Hour }
 
 // A pastWriter writes what serve would have stored, by its own clock and without etcd.
 type pastWriter struct {
@@ -65,14 +74,16 @@ type pastWriter struct {
 }
 
 // newPastWriter takes the backup of init out of the store of a site.
-func newPastWriter(t testing.TB, s *agedSite, age storeAge) *pastWriter {
+func newPastWriter(t testing.TB, s *agedSite, of storeAge) *pastWriter {
 	t.Helper()
-	w := &pastWriter{storeAge: age, dir: s.objects(), end: time.Now().UTC().Truncate(time.Second), scratch: s.newPath(t)}
-	w.begin = w.end.Add(-time.Duration(age.hours) * time.Hour)
+	w := &pastWriter{storeAge: of, dir: s.objects(), end: time.Now().UTC().Truncate(time.Second), scratch: s.newPath(t)}
+	w.begin = w.end.Add(-time.Duration(of.hours) * time.Hour)
 	clock := func() time.Time { return w.now }
 
 	w.cluster = s.cluster(t)
 	recipients, err := archive.ParseRecipients([]string{string(w.cluster.Recipients[0])})
+	must(t, err)
+	identities, err := archive.ReadIdentities(string(w.cluster.IdentityFile))
 	must(t, err)
 	trust := w.cluster.Trust()
 	sign, err := trust.Key()
@@ -80,7 +91,8 @@ func newPastWriter(t testing.TB, s *agedSite, age storeAge) *pastWriter {
 	trust.Key = func() (func([]byte) []byte, error) { return sign, nil }
 	w.store = memory.New(clock)
 	w.repo, err = repository.New(repository.Options{Cluster: "dcs", Recipients: recipients, Trust: trust, Now: clock,
-		Stores: []repository.Named{{Name: "main", Store: w.store}}})
+		Stores:     []repository.Named{{Name: "main", Store: w.store}},
+		Identities: func() ([]age.Identity, error) { return identities, nil }})
 	must(t, err)
 
 	manifests, err := filepath.Glob(filepath.Join(w.dir, "snapshots", "*", "*", "manifest.json"))
@@ -149,18 +161,13 @@ func (w *pastWriter) database(t testing.TB, revision int64) ([]byte, dbfile.Repo
 // writeStore writes all objects behind the back of the S3 server, with the times at which they would have been stored.
 func (w *pastWriter) writeStore(t testing.TB) {
 	t.Helper()
-	line := catalog.Line{Format: catalog.Format, Line: w.first.Line, Cluster: "dcs", ClusterID: w.first.ClusterID,
-		Time: w.begin, FirstRevision: w.revisionAt(w.begin), RaftTerm: w.first.RaftTerm, ParentKnown: true,
-		Reason: "first backup", Source: catalog.LineLive}
-	text, err := json.Marshal(line)
-	must(t, err)
+	line := w.newLine(w.first.Line, "dcs", w.first.ClusterID, w.revisionAt(w.begin))
 	w.now = w.begin
-	_, err = w.store.Put(t.Context(), "dcs/"+catalog.LineKey(line), bytes.NewReader(text))
-	must(t, err)
+	must(t, w.repo.OpenLine(t.Context(), line))
 
-	all := make([]catalog.Snapshot, w.hours)
+	all := make([]catalog.Snapshot, w.hours/w.every)
 	for i := range all {
-		at := w.begin.Add(time.Duration(i) * time.Hour)
+		at := w.begin.Add(time.Duration(i) * w.period())
 		all[i] = catalog.NewSnapshot(line.Line, at, w.revisionAt(at), true)
 		all[i].Committed = true
 	}
@@ -174,6 +181,10 @@ func (w *pastWriter) writeStore(t testing.TB) {
 		must(t, w.repo.PutMark(t.Context(), mark, "no rule keeps it"))
 	}
 	w.writeRecords(t, all)
+	since := w.end.Add(-w.cluster.ChangesFor() - time.Hour)
+	firstAfter := slices.IndexFunc(stored, func(s catalog.Snapshot) bool { return s.Time.After(since) })
+	w.writeChanges(t, stored[max(0, firstAfter-1)].Revision)
+	w.writeNeighbours(t)
 
 	for o, err := range w.store.List(t.Context(), "", "") {
 		must(t, err)
@@ -181,18 +192,21 @@ func (w *pastWriter) writeStore(t testing.TB) {
 		must(t, err)
 		data, err := io.ReadAll(body)
 		must(t, err)
-		w.writeObject(t, o.Key[len("dcs/"):], data, o.Modified)
+		w.writeObject(t, o.Key, data, o.Modified)
 	}
-	since := w.end.Add(-w.cluster.ChangesFor() - time.Hour)
-	firstAfter := slices.IndexFunc(stored, func(s catalog.Snapshot) bool { return s.Time.After(since) })
-	w.writeChanges(t, stored[max(0, firstAfter-1)].Revision)
+}
+
+func (w *pastWriter) newLine(id, cluster, clusterID string, revision int64) catalog.Line {
+	return catalog.Line{Format: catalog.Format, Line: id, Cluster: cluster, ClusterID: clusterID, Time: w.begin,
+		FirstRevision: revision, RaftTerm: w.first.RaftTerm, ParentKnown: true, Reason: "first backup",
+		Source: catalog.LineLive}
 }
 
 // applyRetention returns the backups that an expiry after each backup has left, and when it has marked which of them.
 func (w *pastWriter) applyRetention(all []catalog.Snapshot) (stored []catalog.Snapshot, marked map[string]time.Time) {
 	policy, _ := w.cluster.Policy()
 	marked = map[string]time.Time{}
-	start := max(1, len(all)+1-int(w.cluster.Trust().DeleteAfter/time.Hour)) // earlier marks would be due
+	start := max(1, len(all)+1-int(w.cluster.Trust().DeleteAfter/w.period())) // earlier marks would be due
 	for _, d := range policy.Decide(all[start-1].Time, w.first.Line, all[:start]) {
 		if d.Keep || !w.expired {
 			stored = append(stored, d.Snapshot)
@@ -211,7 +225,9 @@ func (w *pastWriter) applyRetention(all []catalog.Snapshot) (stored []catalog.Sn
 }
 
 // isVerified reports whether the daily verification has read a backup.
-func isVerified(snap catalog.Snapshot) bool { return snap.Time.Hour() == 23 }
+func (a storeAge) isVerified(snap catalog.Snapshot) bool {
+	return snap.Time.Hour()/a.every == 23/a.every
+}
 
 func (w *pastWriter) writeBackup(t testing.TB, snap catalog.Snapshot) {
 	t.Helper()
@@ -223,9 +239,9 @@ func (w *pastWriter) writeBackup(t testing.TB, snap catalog.Snapshot) {
 	m.Revision, m.CompactRevision, m.HashKV = report.Revision, report.CompactRevision, catalog.HashKV(report.HashKV)
 	m.Keys, m.Rows, m.Census = report.Keys, report.Rows, report.Census
 	m.Proofs, m.Gaps, m.BlindGaps, m.Moments = m.Proofs[:len(m.Proofs)-1], nil, nil, nil
-	for at := snap.Time.Add(-23 * time.Hour); !at.After(snap.Time); at = at.Add(time.Hour) {
+	for at := snap.Time.Add(-23 * w.period()); !at.After(snap.Time); at = at.Add(w.period()) {
 		if at.After(w.begin) {
-			m.Gaps = append(m.Gaps, [2]time.Time{at.Add(-time.Hour), at})
+			m.Gaps = append(m.Gaps, [2]time.Time{at.Add(-w.period()), at})
 		}
 	}
 	for r := m.CompactRevision; r <= m.Revision; r += int64(time.Minute / interval) {
@@ -235,19 +251,28 @@ func (w *pastWriter) writeBackup(t testing.TB, snap catalog.Snapshot) {
 	w.now = snap.Time
 	_, err := w.repo.Snapshots(ctx) // for the inventory
 	must(t, err)
-	upload, err := w.repo.Begin(ctx, snap)
+	snap = writeDatabase(t, w.repo, snap, m, append(data, trailer[:]...))
+	if w.isVerified(snap) {
+		w.now = snap.Time.Add(time.Minute)
+		must(t, w.repo.Mark(ctx, snap, true))
+	}
+}
+
+// writeDatabase stores a backup, and returns it.
+func writeDatabase(t testing.TB, repo *repository.Repository, snap catalog.Snapshot, m catalog.Manifest,
+	data []byte) catalog.Snapshot {
+	t.Helper()
+	ctx := t.Context()
+	upload, err := repo.Begin(ctx, snap)
 	must(t, err)
 	_, err = upload.Data(ctx, func(context.Context) (io.ReadCloser, error) {
-		return io.NopCloser(bytes.NewReader(append(data, trailer[:]...))), nil
+		return io.NopCloser(bytes.NewReader(data)), nil
 	})
 	must(t, err)
 	must(t, upload.Facts(ctx, snap.Revision, catalog.Facts{}))
 	_, err = upload.Commit(ctx, m)
 	must(t, err)
-	if isVerified(snap) {
-		w.now = snap.Time.Add(time.Minute)
-		must(t, w.repo.Mark(ctx, upload.Snapshot(), true))
-	}
+	return upload.Snapshot()
 }
 
 // writeRecords writes the routine records of 90 days, even if the first backup is younger.
@@ -264,14 +289,18 @@ func (w *pastWriter) writeRecords(t testing.TB, all []catalog.Snapshot) {
 			}
 			must(t, w.repo.Record(t.Context(), run))
 		}
+		record(catalog.WatchRecords, 30*time.Minute, "")
+		if at.Sub(w.begin)%w.period() != 0 {
+			continue
+		}
+
 		var snap catalog.Snapshot
 		if !at.Before(w.begin) {
-			snap = all[at.Sub(w.begin)/time.Hour]
+			snap = all[at.Sub(w.begin)/w.period()]
 		}
 		record("backup", 0, snap.ID)
 		record("expire", time.Second, "")
-		record(catalog.WatchRecords, 30*time.Minute, "")
-		if isVerified(snap) {
+		if snap.ID != "" && w.isVerified(snap) {
 			record("verify", time.Minute, snap.ID)
 		}
 	}
@@ -302,19 +331,54 @@ func (w *pastWriter) writeChanges(t testing.TB, revision int64) {
 			must(t, err)
 			object = append(object, segment...)
 		}
-		w.writeObject(t, stream.Key(label(first, revision)), object, w.timeOf(revision))
+		w.now = w.timeOf(revision)
+		_, err := w.store.Put(t.Context(), "dcs/"+stream.Key(label(first, revision)), bytes.NewReader(object))
+		must(t, err)
 	}
-	for revision < w.revisionAt(w.end)-perHour {
-		writeObject(w.joinedSegments, perHour/w.joinedSegments)
+
+	last, unjoinedHours := w.revisionAt(w.end), int64(1)
+	if w.isReleased {
+		unjoinedHours = int64(w.every)
 	}
-	for range perHour {
+	for revision < last-unjoinedHours*perHour {
+		if last-revision <= int64(w.detailedHours)*perHour {
+			writeObject(perHour, 1)
+		} else {
+			writeObject(1, perHour)
+		}
+	}
+	for revision < last {
+		if revision == last-capture.JoinAfter+1 && !w.isReleased { // the next round is due after one more segment
+			joiner := capture.Joiner{Repository: w.repo, Create: backup.Spool{Dir: t.TempDir(), AllowMemory: true}.Create}
+			must(t, joiner.Round(t.Context(), stream))
+		}
 		writeObject(1, 1)
+	}
+}
+
+// writeNeighbours writes other clusters with one backup each, under names that begin like that of dcs.
+func (w *pastWriter) writeNeighbours(t testing.TB) {
+	t.Helper()
+	w.now = w.end.Add(-time.Minute)
+	for i := range w.neighbours {
+		o := w.repo.Options()
+		o.Cluster = fmt.Sprint("dcs", i)
+		repo, err := repository.New(o)
+		must(t, err)
+
+		m := w.first
+		m.ClusterID, m.Host, m.Config, m.Proofs = fmt.Sprintf("%016x", i+1), o.Cluster, nil, m.Proofs[:len(m.Proofs)-1]
+		m.Members = []catalog.Member{{ID: m.ClusterID, Name: o.Cluster, PeerURLs: []string{fmt.Sprint("http://127.0.1.",
+			i+1, ":2380")}}}
+		line := w.newLine(catalog.NewID(catalog.KindLine), o.Cluster, m.ClusterID, m.Revision)
+		must(t, repo.OpenLine(t.Context(), line))
+		writeDatabase(t, repo, catalog.NewSnapshot(line.Line, w.now, m.Revision, true), m, w.base)
 	}
 }
 
 func (w *pastWriter) writeObject(t testing.TB, key string, data []byte, modified time.Time) {
 	t.Helper()
-	path := filepath.Join(w.dir, key)
+	path := filepath.Join(filepath.Dir(w.dir), key)
 	must(t, os.MkdirAll(filepath.Dir(path), 0o700))
 	must(t, os.WriteFile(path, data, 0o600))
 	must(t, os.Chtimes(path, modified, modified))

@@ -23,84 +23,125 @@ import (
 // storeLatency is added to each request of BenchmarkAgedStore.
 const storeLatency = 30 * time.Millisecond
 
-// BenchmarkAgedStore measures commands on a store of a week and on one of a year, on S3 with 30 ms for each request.
-// Its parts run in the order in which they change the stores, and it prints its tables at the end.
+// BenchmarkAgedStore measures commands on old stores, on S3 with 30 ms for each request. Each part writes the stores
+// that it needs, so it can be run alone. The ratios are printed as one table at the end.
 func BenchmarkAgedStore(b *testing.B) {
-	s := readSettings(b)
-	weekAge, yearAge := week, year
-	weekAge.hours, yearAge.hours = int(s.of(float64(week.hours))), max(int(s.of(float64(year.hours))), week.hours)
-	weekAge.joinedSegments = perHour
-	weekSite, yearSite := newAgedSite(b, requorum(b), weekAge), newAgedSite(b, requorum(b), yearAge)
-	weekSite.proxy.latency.Store(int64(storeLatency))
-	yearSite.proxy.latency.Store(int64(storeLatency))
+	r := &agedRun{settings: readSettings(b)}
+	detailed, wholeDay, whole := week, daily, week
+	detailed.detailedHours, wholeDay.detailedHours = 8, 2*24 // all that a search for deletions reads
+	shared := detailed
+	shared.neighbours = 99
+	whole.hours = int(r.of(float64(week.hours)))
+	whole.detailedHours = whole.hours
 
-	var ratios []string
-	compare := func(name, oursIs, baseIs string, target float64, pairs int, ours, base measurement) {
-		b.Run(name, func(b *testing.B) {
-			c := comparison{what: name, oursIs: oursIs, baseIs: baseIs, unit: "s", target: target}
-			c.compare(pairs, func() float64 { return ours(b) }, func() float64 { return base(b) })
-			c.report(b)
-			ratios = append(ratios, fmt.Sprintf("| %s | %s: %s | %s: %s | **%s** | %s: %s |", name, oursIs, c.ours.text("s"),
-				baseIs, c.base.text("s"), number(c.ratio()), number(target), met(c.ratio() <= target)))
-		})
-	}
-	againstRelease := func(name string, target float64, measure func(*agedSite) measurement) {
-		compare("released/"+name, "this version", command.SixthRelease, target, 1, measure(weekSite),
-			func(b *testing.B) float64 {
-				released := *weekSite
-				released.program = command.AtCommit(b, command.SixthRelease)
-				return measure(&released)(b)
-			})
-	}
-	againstWeek := func(name string, measure func(*agedSite) measurement) {
-		compare("year/"+name, "a year", "a week", 1.2, max(1, s.pairs-1), measure(yearSite), measure(weekSite))
-	}
+	check, get := timedRepeat("check", "dcs"), timed("get", "dcs", agedKey(0))
+	restore := whileLost(timed("restore", "dcs", "--yes", "--data-dir", newPath))
+	repair := whileLost(timed("repair", "dcs", "--plan"))
+	ofOutage := []agedRow{{"check", 0.35, check}, {"restore", 0.35, restore}, {"repair", 0.35, repair}}
 
-	againstRelease("log", 0.6, timed("log", "dcs", agedKey(0), "--since", fmt.Sprint(weekAge.hours, "h ago")))
-	putBackRecords := weekSite.hideEarlierRecords(b) // rclone would need minutes for them
-	compare("copy", "requorum copy", "rclone copy", 1.5, 1, weekSite.timeCopy, weekSite.timeRclone)
-	putBackRecords()
-	againstWeek("get", timed("get", "dcs", agedKey(0)))
-	againstWeek("check", timedRepeat("check", "dcs"))
+	b.Run("week", func(b *testing.B) { r.againstRelease(b, detailed, r.pairs, ofOutage) })
+	b.Run("shared", func(b *testing.B) { r.againstRelease(b, shared, r.pairs, ofOutage) })
+	b.Run("daily", func(b *testing.B) { // one pair, because the release needs minutes
+		r.againstRelease(b, wholeDay, 1, []agedRow{{"check", 0.1, check},
+			{"log", 0.1, timed("log", "dcs", "/", "--prefix", "--since", "10m ago")},
+			{"get", 0.3, get}, {"restore", 0.3, restore}})
+	})
+	b.Run("history", func(b *testing.B) {
+		log := timed("log", "dcs", agedKey(0), "--since", fmt.Sprint(whole.hours, "h ago"))
+		r.againstRelease(b, whole, 1, []agedRow{{"log", 1, log}})
+	})
+	b.Run("copy", func(b *testing.B) {
+		site := newDistantSite(b, requorum(b), whole)
+		site.removeEarlierRecords(b) // rclone would need minutes for them
+		r.compare(b, comparison{oursIs: "requorum copy", baseIs: "rclone copy", target: 1.5}, 1, site.timeCopy,
+			site.timeRclone)
+	})
+	b.Run("year", func(b *testing.B) {
+		yearSite, weekSite := newDistantSite(b, requorum(b), r.year()), newDistantSite(b, requorum(b), week)
+		r.compareRows(b, comparison{oursIs: "a year", baseIs: "a week"}, yearSite, weekSite, r.pairs, []agedRow{
+			{"get", 1.2, get}, {"check", 1.2, check}, {"restore", 1.2, restore}, {"repair", 1.2, repair},
+			{"backup", 1.2, timed("backup", "dcs")}})
+	})
+	b.Run("rest", r.timeEachCommand)
 
-	putBackWeek, putBackYear := weekSite.loseMember(b), yearSite.loseMember(b)
-	restore, repair := timed("restore", "dcs", "--yes", "--data-dir", newPath), timed("repair", "dcs", "--plan")
-	againstRelease("restore", 0.2, restore)
-	againstRelease("repair", 0.2, repair)
-	againstWeek("restore", restore)
-	againstWeek("repair", repair)
-	putBackWeek()
-	putBackYear()
+	say("\n| | | baseline | ratio | target |\n| --- | --- | --- | --- | --- |\n%s", strings.Join(r.ratios, "\n"))
+}
 
-	var table costTable
-	pass := func(name string, site *agedSite, measure func(*testing.B, *agedSite)) {
-		b.Run("rest/"+name, func(b *testing.B) {
-			table.columns = append(table.columns, name)
-			measure(b, site)
-		})
+// An agedRun is a run of BenchmarkAgedStore.
+type agedRun struct {
+	settings
+	ratios []string // rows of the table
+}
+
+// An agedRow is a command, and the highest ratio of its times on two sites.
+type agedRow struct {
+	name    string
+	target  float64
+	measure func(*agedSite) measurement
+}
+
+// year returns the store of a year, as far as the settings scale it.
+func (r *agedRun) year() storeAge {
+	age := year
+	age.hours = max(int(r.of(float64(year.hours))), week.hours)
+	return age
+}
+
+// newDistantSite is newAgedSite with storeLatency.
+func newDistantSite(b *testing.B, program string, age storeAge) *agedSite {
+	b.Helper()
+	s := newAgedSite(b, program, age)
+	s.proxy.latency.Store(int64(storeLatency))
+	return s
+}
+
+// againstRelease compares this version with the last release. Each has the store that its own serve leaves.
+func (r *agedRun) againstRelease(b *testing.B, age storeAge, pairs int, rows []agedRow) {
+	program := command.AtCommit(b, command.SeventhRelease)
+	ours := newDistantSite(b, requorum(b), age)
+	age.isReleased = true
+	r.compareRows(b, comparison{oursIs: "this version", baseIs: command.SeventhRelease}, ours,
+		newDistantSite(b, program, age), pairs, rows)
+}
+
+func (r *agedRun) compareRows(b *testing.B, c comparison, ours, base *agedSite, pairs int, rows []agedRow) {
+	for _, row := range rows {
+		c.target = row.target
+		b.Run(row.name, func(b *testing.B) { r.compare(b, c, pairs, row.measure(ours), row.measure(base)) })
 	}
-	pass("week", weekSite, table.addCommands)
-	pass("year", yearSite, table.addCommands)
-	againstWeek("backup", timed("backup", "dcs"))
-	large := func(b *testing.B, site *agedSite) {
-		database{bytes: s.of(100e6), value: 2000}.fill(b, site.servers.Client(b))
-		table.addDatabaseCommands(b, site)
-	}
-	pass("week-large", weekSite, large)
-	pass("year-large", yearSite, large)
-	var served costTable
-	for _, site := range []struct {
+}
+
+// compare measures both sides of c, which has their names and the target, and adds a row to the table.
+func (r *agedRun) compare(b *testing.B, c comparison, pairs int, ours, base measurement) {
+	_, c.what, _ = strings.Cut(b.Name(), "/")
+	c.unit = "s"
+	c.compare(pairs, func() float64 { return ours(b) }, func() float64 { return base(b) })
+	c.report(b)
+	r.ratios = append(r.ratios, fmt.Sprintf("| %s | %s: %s | %s: %s | **%s** | %s: %s |", c.what, c.oursIs,
+		c.ours.text("s"), c.baseIs, c.base.text("s"), number(c.ratio()), number(c.target), met(c.ratio() <= c.target)))
+}
+
+// timeEachCommand prints the seconds and the requests of the other commands, routes and functions of the Go API.
+func (r *agedRun) timeEachCommand(b *testing.B) {
+	var commands, served costTable
+	for _, store := range []struct {
 		name string
-		*agedSite
-	}{{"week", weekSite}, {"year", yearSite}} {
-		b.Run("serve/"+site.name, func(b *testing.B) {
-			served.columns = append(served.columns, site.name)
-			served.addRoutes(b, site.agedSite)
+		age  storeAge
+	}{{"week", week}, {"year", r.year()}} {
+		b.Run(store.name, func(b *testing.B) {
+			site := newDistantSite(b, requorum(b), store.age)
+			commands.columns = append(commands.columns, store.name)
+			commands.addCommands(b, site)
+
+			database{bytes: r.of(100e6), value: 2000}.fill(b, site.servers.Client(b))
+			commands.columns = append(commands.columns, store.name+"-large")
+			commands.addDatabaseCommands(b, site)
+
+			served.columns = append(served.columns, store.name)
+			served.addRoutes(b, site)
 		})
 	}
-
-	say("\n| | | baseline | ratio | target |\n| --- | --- | --- | --- | --- |\n%s", strings.Join(ratios, "\n"))
-	table.print()
+	commands.print()
 	served.print()
 }
 
@@ -113,9 +154,8 @@ const newPath = "NEW-PATH"
 // time runs a command, which must succeed, and returns its seconds.
 func (s *agedSite) time(b *testing.B, args ...string) float64 {
 	b.Helper()
-	if i := slices.Index(args, newPath); i >= 0 {
-		args = slices.Clone(args)
-		args[i] = s.newPath(b)
+	i := slices.Index(args, newPath)
+	if args = s.withNewPath(b, args); i >= 0 {
 		defer os.RemoveAll(args[i])
 	}
 	begun := time.Now()
@@ -150,19 +190,23 @@ func timedRepeat(args ...string) func(*agedSite) measurement {
 	}
 }
 
-// hideEarlierRecords takes the records from before the last week out of the store. putBack undoes that.
-func (s *agedSite) hideEarlierRecords(b *testing.B) (putBack func()) {
-	b.Helper()
-	aside, since := filepath.Dir(s.newPath(b)), filepath.Join(s.objects(), catalog.RunsSince(time.Now().Add(-7*day)))
-	paths, err := filepath.Glob(filepath.Join(s.objects(), catalog.RunsPrefix, "*"))
-	must(b, err)
-	paths = slices.DeleteFunc(paths, func(path string) bool { return path > since })
-	for _, path := range paths {
-		must(b, os.Rename(path, filepath.Join(aside, filepath.Base(path))))
+// whileLost measures a command while etcd has lost its data dir.
+func whileLost(measure func(*agedSite) measurement) func(*agedSite) measurement {
+	return func(s *agedSite) measurement {
+		return func(b *testing.B) float64 {
+			defer s.loseMember(b)()
+			return measure(s)(b)
+		}
 	}
-	return func() {
-		for _, path := range paths {
-			must(b, os.Rename(filepath.Join(aside, filepath.Base(path)), path))
+}
+
+// removeEarlierRecords removes the records from before the last week.
+func (s *agedSite) removeEarlierRecords(b *testing.B) {
+	b.Helper()
+	since := filepath.Join(s.objects(), catalog.RunsSince(time.Now().Add(-7*day)))
+	for _, path := range s.directory().glob(b, "dcs/"+catalog.RunsPrefix+"*") {
+		if path <= since {
+			must(b, os.Remove(path))
 		}
 	}
 }

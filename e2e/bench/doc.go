@@ -6,6 +6,7 @@
 //	make bench-fast BENCH=.                           # all benchmarks, on this disk
 //	make bench-fast BENCH=Tools/750MB-of-256B/restore # one row
 //	make bench-fast BENCH=Capture                     # the targets of capture
-//	make bench-aged                                   # a store of a week and of a year, on S3 with latency
+//	make bench-aged                                   # old stores on S3 with latency, also against the last release
+//	make bench-aged RUN=^week$                        # one part: week, shared, daily, history, copy, year or rest
 //	REQUORUM_BENCH_QUICK=1 make bench-fast            # small sizes, two pairs
 package bench

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -21,6 +22,9 @@ import (
 type countingProxy struct {
 	endpoint string
 	latency  atomic.Int64 // the time.Duration that is added to each request
+
+	gate        atomic.Pointer[waveGate] // if set, it delays the requests
+	connections atomic.Int64             // that clients have opened
 
 	mu        sync.Mutex
 	seen      requests
@@ -42,14 +46,23 @@ func startProxy(t testing.TB, endpoint string) *countingProxy {
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
 	}
 	p := &countingProxy{}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p.mu.Lock()
 		p.seen = append(p.seen, parseRequest(r))
 		p.mu.Unlock()
 		defer p.noteAbandoned(r)
 		time.Sleep(time.Duration(p.latency.Load()))
+		if gate := p.gate.Load(); gate != nil {
+			gate.pass(parseRequest(r))
+		}
 		forward.ServeHTTP(w, r)
 	}))
+	server.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			p.connections.Add(1)
+		}
+	}
+	server.Start()
 	t.Cleanup(transport.CloseIdleConnections)
 	t.Cleanup(server.Close)
 	p.endpoint = server.URL
