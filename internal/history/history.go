@@ -129,8 +129,8 @@ func runInOrder(ctx context.Context, steps ...func() error) {
 // Reload lists the same stores anew.
 func (h *History) Reload(ctx context.Context) *History { return Load(ctx, h.Backups) }
 
-// ReloadBackups is [History.Reload], but it keeps the holds and marks, and the lines unless a backup is new. That is not
-// enough for deleting.
+// ReloadBackups is [History.Reload], but it keeps the holds and marks, and the lines unless a backup is new. That is
+// not enough for deleting.
 func (h *History) ReloadBackups(ctx context.Context) *History {
 	next := *h
 	if h.Unlisted() != nil { // a store that hangs must leave time for the lines of the others
