@@ -30,7 +30,7 @@ func (t Target) checkBackups(ctx context.Context, r *Result) (refusals []message
 	repo, records := r.repo, r.listRecords(ctx)
 	var runs storedRuns
 	var reading sync.WaitGroup
-	reading.Go(func() { runs.restores, runs.restoresErr = repo.Restores(ctx) })
+	reading.Go(func() { runs.restores, runs.restoresErr = records.Restores(ctx) })
 	if t.Objectives.DrillAge > 0 {
 		reading.Go(func() { runs.drill, runs.drillErr = new(drills.Memory).Last(ctx, repo) })
 	}
@@ -118,7 +118,7 @@ func (t Target) load(ctx context.Context, r *Result) (*repository.Repository, er
 	if err != nil {
 		return nil, err
 	}
-	h := history.Load(ctx, repo)
+	h := history.LoadWithRecords(ctx, repo, time.Time{})
 	r.keepHistory(repo, h)
 	if t.Capture > 0 && t.Repair == nil && h.Unlisted() == nil {
 		h.Outline(ctx) // one listing of the changes serves all later ones
