@@ -249,8 +249,8 @@ func TestRunningJobStoresNoPlainChangesAfterInit(t *testing.T) {
 			inPrivate(t, namesScript(t)+`
 serve $flags; etcdctl put key public; captured default 2
 requorum init `+name+` $flags --encrypt; etcdctl put key secret
-for i in $(seq 600); do grep -q 'new writes are not stored' served && break; sleep .1; done
-echo refused: $(grep -c -m 1 'new writes are not stored' served)
+for i in $(seq 600); do grep -q 'captured changes are not stored' served && break; sleep .1; done
+echo refused: $(grep -c -m 1 'captured changes are not stored' served)
 echo stored: $(find b/default/changes -name '*0003-*' | wc -l)`).Exits(t, command.ExitOK, "refused: 1", "stored: 0")
 		})
 	}

@@ -182,7 +182,7 @@ func (dr *diskReader) offerOtherSources(ctx context.Context, err error, choices 
 	h := history.Load(ctx, dr.backupRepository())
 	if h.SnapsErr != nil || slices.ContainsFunc(h.Snaps, func(s catalog.Snapshot) bool { return !s.Failed() }) {
 		choices = append(choices,
-			message.Repeat(message.From("store")).Keeping("the newest backup, and the writes saved since").
+			message.Repeat(message.From("store")).Keeping("the newest backup with its captured changes").
 				Losing(message.WritesAfter(0)))
 	}
 	if len(choices) == 0 {

@@ -30,7 +30,7 @@ func logStart(ctx context.Context, log *slog.Logger, run jobRun) {
 	text := "starting " + runNouns[run.Kind]
 	switch {
 	case run.extra == forCapture:
-		text = "taking a backup, as the starting point for saving new writes"
+		text = "taking a backup, as the starting point for capturing changes"
 	case run.extra != "":
 		text = "starting an extra backup, because " + string(run.extra)
 	case run.Kind == KindDrill:
@@ -62,6 +62,6 @@ type extraReason string
 
 const (
 	onRequest  extraReason = "it was requested"
-	forCapture extraReason = "saving new writes needs a starting point"
+	forCapture extraReason = "capture needs a starting point"
 	forMembers extraReason = "the newest backup does not have the present members"
 )

@@ -15,7 +15,7 @@ func TestLogOfRuns(t *testing.T) {
 		want   []string // a part of each line at the default level
 	}{
 		{jobRun{Kind: KindSnapshot, extra: forCapture}, jobResult{Outcome: ok, Backup: "b1"}, []string{
-			`INFO msg="taking a backup, as the starting point for saving new writes"`,
+			`INFO msg="taking a backup, as the starting point for capturing changes"`,
 			`INFO msg="stored backup b1 (0s)" outcome=ok`}},
 		{jobRun{Kind: KindSnapshot, extra: onRequest}, jobResult{Outcome: failed, Err: errFull}, []string{
 			`INFO msg="starting an extra backup, because it was requested"`,

@@ -143,7 +143,7 @@ func (d Draft) clusterText(stores []string) string {
 		if len(d.Recipients) == 0 || d.IdentityFile != "" { // a drill decrypts a backup
 			line("      drill: \"@weekly\" # rehearses a restore on this machine")
 		}
-		line("    capture: %s # how often serve saves new writes; 0s is never", config.DefaultCapture)
+		line("    capture: %s # how often serve captures changes; 0s is never", config.DefaultCapture)
 	}
 	if !d.isForRepair {
 		line("    retention: %s", config.SuggestedRetention)

@@ -45,7 +45,7 @@ func (c *capture) guard(ctx context.Context) {
 			wait = retryTime
 			continue
 		}
-		c.Log.Debug("saving new writes has needed a backup", "reason", reason)
+		c.Log.Debug("capture has needed a backup", "reason", reason)
 		if wait, taken, pause = 0, time.Now(), min(2*pause, longestPause); !isRepeated {
 			pause = shortestPause
 		}

@@ -130,7 +130,7 @@ func checkPlainIn(ctx context.Context, o repository.Options) error {
 // any gap.
 func (c *capture) withhold(ctx context.Context, to *destination, b batch, why error) {
 	c.queue.noteTaken(ctx, to.Name, b)
-	c.Log.Error("new writes are not stored", "store", to.Name, "error", why)
+	c.Log.Error("captured changes are not stored", "store", to.Name, "error", why)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -30,7 +30,7 @@ Every day:
 To begin:
   demo          Watch a backup, a disaster and a restore on this machine
   init          Write the configuration, and take the first backup
-  serve         Back up hourly, and save new writes (the times: schedules)
+  serve         Back up hourly, and capture changes (the times: schedules)
 
 Without a configuration, give --store DIR or --store s3://BUCKET:
   requorum backup --store DIR --endpoints HOST:2379

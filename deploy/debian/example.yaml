@@ -5,7 +5,7 @@ clusters:
   dcs:
     stores: [main]
     schedules: {snapshot: "@hourly", verify: "@daily", drill: "@weekly"} # in UTC, for the service
-    capture: 5s # how often the service saves new writes
+    capture: 5s # how often the service captures changes
     retention: {within: 1d, hourly: 48, daily: 14, weekly: 8}
     members: # what a restore rebuilds
       - name: etcd1 # on this machine

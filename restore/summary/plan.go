@@ -91,7 +91,7 @@ func (w *Writer) describeSource(p restore.Plan) string {
 		what = fmt.Sprintf("revision %d in %s", s.Revision, what)
 	case s.Captured > 0:
 		until := w.savedUntil(s)
-		what, facts = what+" plus later writes, to its state at "+FormatMoment(until, w.Now),
+		what, facts = what+" plus captured changes, to its state at "+FormatMoment(until, w.Now),
 			[]string{FormatAgo(until, w.Now)}
 		if p.Request.At != "" {
 			facts = append(facts, fmt.Sprint("revision ", s.Revision))

@@ -26,7 +26,7 @@ and its HashKV. The result is stored beside the backup. A damaged backup does no
 and a restore does not choose it. Without the private key, only the checksum of the encrypted file is
 checked.
 
-If serve saves the writes between backups, the backup before it plus these captured changes must have the same HashKV,
+If serve captures changes, the backup before it plus the captured changes must have the same HashKV,
 and the changes after the newest backup must apply. Damaged changes are marked; the backup stays good.`,
 		Args: cli.MaxArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -39,7 +39,7 @@ and the changes after the newest backup must apply. Damaged changes are marked; 
 	from.AddIdentity(cmd)
 	from.AddSpool(cmd)
 	cmd.Flags().StringVar(&r.At, "at", "",
-		"with --deep: a past `REVISION`, which etcd must serve, too, from a backup or the writes saved since")
+		"with --deep: a past `REVISION`, which etcd must serve, too, from a backup or its captured changes")
 	cmd.Flags().BoolVar(&r.All, "all", false, "every backup, the newest first")
 	cmd.Flags().BoolVar(&r.Deep, "deep", false, "also start etcd on the restored file and compare what it serves")
 	return cmd

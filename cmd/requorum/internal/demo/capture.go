@@ -43,7 +43,7 @@ func (d *demo) awaitWatch(ctx context.Context) error {
 
 // writeLateKey writes a key after the backup, and waits until it is captured.
 func (d *demo) writeLateKey(ctx context.Context) error {
-	d.step("Somebody writes %s. No backup has it, but requorum saves new writes each second.", lateKey)
+	d.step("Somebody writes %s. No backup has it, but requorum captures changes each second.", lateKey)
 	put, err := d.client.Put(ctx, lateKey, lateValue)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", lateKey, err)

@@ -30,13 +30,13 @@ func NewServeCommand(env *wiring.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve [CLUSTER]",
 		Short: "Run scheduled backups and drills, with alerts, metrics and a status page",
-		Long: `Takes backups on a schedule, and saves new writes in between. It also watches etcd, and serves a status page,
+		Long: `Takes backups on a schedule, and captures changes in between. It also watches etcd, and serves a status page,
 metrics and a JSON API. "requorum schedules" shows the next runs.
 
 After init, it needs no flags. These settings in the configuration file control it:
   schedules   when it backs up (hourly), verifies (daily), or tests a restore
   retention   which backups it keeps
-  capture     how often it saves new writes
+  capture     how often it captures changes
 
 SIGHUP reloads the file; if it is invalid, you get an alert, and the old settings stay.
 

@@ -94,7 +94,7 @@ accepts the risk. After an interruption, repeat the same command.`,
 	flags := cmd.Flags()
 	flags.StringVar(&f.At, "at", "",
 		"restore to this `POINT`: a backup ID, a revision, or a moment such as \"2h ago\" "+
-			"(default: the newest backup, and the writes saved since)")
+			"(default: the newest backup with its captured changes)")
 	flags.StringVar(&f.Before, "before", "", "go back to just before the last change of `KEY`")
 	flags.StringVar(&f.From, "from", "",
 		"take the data from this `SOURCE`: \"file:PATH\" (a snapshot, or the copy of a data dir), "+

@@ -38,7 +38,7 @@ func NewDemoCommand(env *wiring.Env) *cobra.Command {
 		Short: "Show a backup, a disaster and a restore on this machine, in a minute",
 		Long: `Starts three embedded etcd members, a handful of clients that elect a leader, and an application. The
 scheduler takes a backup. Then the leader changes, a key is written, and seconds later all three members
-and their data are destroyed. The restore rebuilds the cluster from the backup and the writes saved since, and
+and their data are destroyed. The restore rebuilds the cluster from the backup and its captured changes, and
 the demo checks its promises: no outdated locks, every client back, the last leader still leads, and this key
 and all earlier writes are there. Then a few keys are deleted by mistake, found in the backups, and put back.
 Nothing needs to be installed, and nothing is left behind.`,

@@ -79,7 +79,7 @@ func (t initTerminal) ShareSecrets(ctx context.Context, receiver string, secrets
 func (t initTerminal) Confirm(ctx context.Context, q setup.Question) (bool, error) {
 	return askYes(ctx, t.App, map[setup.Question]string{
 		setup.SwitchToCron: "With cron, a restore can lose up to an hour of writes.\n" +
-			"Only \"requorum serve\" saves the writes between backups.\nUse cron anyway?",
+			"Only \"requorum serve\" captures the changes between backups.\nUse cron anyway?",
 		setup.EnableDailyCheck: "Check daily whether a restore would work? A timer then logs in on the members as root " +
 			"does.",
 	}[q])

@@ -18,5 +18,5 @@ func PointJSON(p history.Point) map[string]any {
 // AddAt adds --at, for a command that reads one state.
 func AddAt(cmd *cobra.Command, at *string) {
 	cmd.Flags().StringVar(at, "at", "",
-		"`REVISION`, moment such as \"2h ago\", or backup ID (default: the newest backup, and the writes saved since)")
+		"`REVISION`, moment such as \"2h ago\", or backup ID (default: the newest backup with its captured changes)")
 }
