@@ -64,8 +64,8 @@ func costsOfOutage() []cost {
 		{name: "get", args: []string{"get", "dcs", agedKey(0)}, shows: "running", requests: 100, inARow: 12},
 		{name: "check", args: []string{"check", "dcs"}, isRepeat: true, shows: " 0 problems", requests: 15, inARow: 8},
 		{name: "restore", args: []string{"restore", "dcs", "--yes", "--data-dir", newPath}, isLost: true,
-			shows: "plus later writes", requests: 120, inARow: 15},
-		{name: "repair", args: []string{"repair", "dcs", "--plan"}, isLost: true, shows: "plus later writes",
+			shows: "plus captured changes", requests: 120, inARow: 15},
+		{name: "repair", args: []string{"repair", "dcs", "--plan"}, isLost: true, shows: "plus captured changes",
 			requests: 130, inARow: 20},
 	}
 }
