@@ -113,7 +113,7 @@ func (s *server) deliverRegularly(ctx context.Context) {
 			log := s.Log.With("cluster", c.Config.Name)
 			err := capture.Deliver(ctx, c.Repository, archive.QueueIn(c.Spool.Dir, c.Config.QueueName()), log)
 			if err != nil && ctx.Err() == nil {
-				log.Warn("new writes wait for a store", "error", err)
+				log.Warn("captured changes wait for a store", "error", err)
 			}
 		}
 	}

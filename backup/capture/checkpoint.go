@@ -128,7 +128,7 @@ func (c *capture) resume(ctx context.Context) {
 		file, err = disk.LockFile(c.Queue.NoteFile())
 	}
 	if err != nil {
-		c.Log.Warn("saving new writes needs a new backup, also after the next restart", "error", err)
+		c.Log.Warn("capture needs a new backup, also after the next restart", "error", err)
 	}
 	if !errors.Is(err, disk.ErrLocked) {
 		c.queue.sweep(ctx)

@@ -70,7 +70,7 @@ func (q *queue) load(ctx context.Context) {
 	local := (&archive.Archive{Queue: archive.Queue(q.dir)}).WithQueue()
 	listed := local.List(ctx, nil, 0)
 	if listed.Err != nil && ctx.Err() == nil {
-		q.log.Error("new writes may wait in the queue, and cannot be read", "error", listed.Err)
+		q.log.Error("captured changes may wait in the queue, and cannot be read", "error", listed.Err)
 	}
 	for _, s := range listed.Streams {
 		for _, o := range s.Objects {
@@ -134,7 +134,7 @@ func (q *queue) flush(ctx context.Context) (last *segment) {
 		}
 		err := q.writeFile(ctx, seg)
 		if err != nil && q.diskErr == nil {
-			q.log.Warn("new writes wait in memory, and do not survive a restart until a store has them", "error", err)
+			q.log.Warn("captured changes wait in memory, and do not survive a restart until a store has them", "error", err)
 		}
 		if q.diskErr = err; err != nil {
 			break
@@ -269,10 +269,10 @@ func (q *queue) logRest() {
 		newest := waiting[len(waiting)-1]
 		log := q.log.With("store", store, "first", waiting[0].First, "last", newest.Last, "queue", q.dir)
 		if newest.data != nil && len(newest.takenBy) == 0 {
-			log.Error("new writes are not stored, and not all fit on the disk; the next start reads them again, if "+
+			log.Error("captured changes are not stored, and not all fit on the disk; the next start reads them again, if "+
 				"etcd still has them", "error", q.diskErr)
 		} else {
-			log.Warn("new writes wait for a store; keep the queue until serve has run again")
+			log.Warn("captured changes wait for a store; keep the queue until serve has run again")
 		}
 	}
 }
