@@ -74,10 +74,15 @@ func TestMembersAreReplaced(t *testing.T) {
 	if r.Decode(t, &result); result.Serving != "yes" || strings.Contains(r.Stdout, "requorum restore") {
 		t.Errorf("with the old members in the configuration:\n%s", r)
 	}
-	t.Log(s.run("-c", "with-members.yaml", "check"))
 
+	// Without the spool, only an unsigned manifest names the members.
 	if err := os.RemoveAll(s.spool); err != nil {
 		t.Fatal(err)
 	}
-	t.Log(s.run("check"))
+	r = s.run("check", "-o", "json")
+	r.Decode(t, &result)
+	if result.Serving != "unknown" || !strings.Contains(r.Stdout, "config update") ||
+		strings.Contains(r.Stdout, "requorum restore") {
+		t.Errorf("without the remembered members:\n%s", r)
+	}
 }
