@@ -12,7 +12,7 @@ import (
 func TestJoiningMember(t *testing.T) {
 	added := []etcd.Member{{ID: 4, PeerURLs: []string{"http://4:2380"}}}
 	o := three(func(o *diagnosis.Survey) { o.Voters, o.Joining = 4, added })
-	const want = "warning member_down http://4:2380, critical quorum"
+	const want = "warning member_down http://4:2380, warning quorum"
 	if found := judged(o, usual); said(found) != want || !contains(found[0].What, "has not started") {
 		t.Errorf("judged as %+v, want %s", found, want)
 	}

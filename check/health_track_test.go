@@ -80,7 +80,7 @@ func TestRestoreThatIsRecordedLateEndsRebuilt(t *testing.T) {
 		began, k := time.Now(), NewTracker("dcs", Thresholds{})
 		track(k, three(func(o *diagnosis.Survey) { o.Time, o.Revision = began, 100 }))
 
-		var asked int
+		asked, last := 0, int64(100)
 		isOpenAfter := func(since time.Duration, isRecorded bool) bool {
 			o := three(func(o *diagnosis.Survey) { o.Time, o.Revision = began.Add(since), 100 })
 			tc.change(&o)
@@ -88,7 +88,12 @@ func TestRestoreThatIsRecordedLateEndsRebuilt(t *testing.T) {
 				asked++
 				return isRecorded, nil
 			})
-			return slices.ContainsFunc(track(k, o), func(f message.Finding) bool { return f.Name == ProblemRebuilt })
+			r := roundOf(o)
+			if o.Revision < last {
+				r.FellFrom = last
+			}
+			last = o.Revision
+			return slices.ContainsFunc(k.Add(r), func(f message.Finding) bool { return f.Name == ProblemRebuilt })
 		}
 
 		isOpenAfter(time.Second, false)

@@ -229,7 +229,8 @@ func (p *proof) next(v agents.Verdict) string {
 	case v.Verdict == agents.DataLossSuspected || p.base.findGap(p.now) != nil:
 		return p.adviseAfterLoss(cmp.Or(p.loss(p.now).node, "the node that was further"))
 	case v.Degraded != "" && len(p.now.silent()) > 0:
-		return "unless its restart is planned, see `systemctl status patroni` on " + strings.Join(p.now.silentLabels(), ", ")
+		return "unless its restart is planned, start Patroni on " + strings.Join(p.now.silentLabels(), ", ") +
+			", or see why it cannot be asked: `systemctl status patroni` there"
 	case len(p.now.silent()) > 0 && len(nodes) > 0:
 		text := adviseCopy(nodes) + ". Then start Patroni on " + strings.Join(nodes, ", ") +
 			", or see why it cannot be asked: `systemctl status patroni` there"
