@@ -51,7 +51,7 @@ func TestSuggestionsInheritFlags(t *testing.T) {
 	for got, want := range map[string]string{
 		a.Mention("get", "c"):               "requorum get c --store bk --identity-file id",
 		a.Mention("log", "c"):               "requorum log c --store bk --identity-file id --key k.pem --user me",
-		a.Mention("lines accept", "c", "l"): "requorum lines accept c l --store bk --key k.pem --user me",
+		a.Mention("lines accept", "c", "l"): "requorum lines accept c l --store bk --identity-file id --key k.pem --user me",
 		a.Mention("config check"):           "requorum check c --store bk --identity-file id --key k.pem --user me",
 	} {
 		if got != want {
