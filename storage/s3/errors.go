@@ -125,7 +125,7 @@ func (s *Store) wrapError(ctx context.Context, op, key string, err error) error 
 		e.Advice = "new credentials of the role did not help: check this machine's clock, and the service that issues them"
 	}
 	if errors.Is(e.Kind, storage.ErrDenied) {
-		e.Advice = s.explainDenial(err)
+		e.Advice = cmp.Or(e.Advice, s.explainDenial(err))
 		if op == "sweep" {
 			e.Kind = storage.ErrSweepDenied
 		}
