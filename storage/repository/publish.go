@@ -34,7 +34,7 @@ func isGone(ctx context.Context, s storage.Store, key string) bool {
 	if err == nil {
 		_ = body.Close() // nothing was read
 	}
-	return errors.Is(err, fs.ErrNotExist)
+	return errors.Is(err, fs.ErrNotExist) && !errors.Is(err, storage.ErrDenied) // with both, only a listing says so
 }
 
 // objectsOf returns the objects that a manifest names.
