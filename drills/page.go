@@ -286,6 +286,7 @@ type chart struct {
 	Objective   float64 // distance from the top in thousandths of the height; -1 without an objective
 	Asked       string
 	First, Last string
+	HasFailed   bool // a column stands for a failed drill, and for no value
 }
 
 type column struct {
@@ -336,6 +337,7 @@ func (v view) Charts() []chart {
 			class := map[Outcome]string{Proven: "good", Missed: "fair"}[p.Outcome]
 			title := fmt.Sprintf("%s: %s %s", formatTime(p.Started), c.Name, seconds(value(p)))
 			if class == "" {
+				c.HasFailed = true
 				class, h, title = "bad", 1000, fmt.Sprintf("%s: failed at %s", formatTime(p.Started),
 					message.StepTitle(p.Failed))
 			}
