@@ -100,7 +100,8 @@ func (t timelineView) describeMoment(at time.Time) (_ styledText, isStored bool)
 	}
 	switch last := t.lastStored(at); {
 	case isIn(catalog.RangeExact):
-		return styledText{"Every revision of this time is stored.", "good"}, true
+		return styledText{"Every revision of this time is stored. The restore takes the last one that is known to be " +
+			"from before this moment; its plan shows which.", "good"}, true
 	case isIn(catalog.RangeUnknown), t.cluster.Backups == nil, last.IsZero() && t.cluster.hasStoreProblem():
 		return styledText{"Not all that the stores have of this time has been read. " +
 			"The plan of the restore names the state that it finds.", "fair"}, true

@@ -215,6 +215,11 @@ func (t timelineView) Newest() string {
 	if last.IsZero() {
 		return ""
 	}
+	for _, b := range slices.Backward(t.cluster.Past.Backups) {
+		if !b.Failed && b.Time.Equal(last) { // its time is rounded down, and would select the backup before it
+			return t.link(b.ID, t.zoom)
+		}
+	}
 	return t.link(last.UTC().Format(time.RFC3339), t.zoom)
 }
 

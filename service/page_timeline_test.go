@@ -69,6 +69,18 @@ func TestTimelineFitsTheBackups(t *testing.T) {
 	}
 }
 
+// The time of a backup would select the backup before it.
+func TestNewestLinkNamesABackup(t *testing.T) {
+	c := eventfulCluster()
+	if link := newTimeline(c, timelineNow).Newest(); !strings.Contains(link, "at=2026-11-22T11%3A00%3A00Z") {
+		t.Errorf("with changes after the last backup, the link is %s", link)
+	}
+	c.Ranges[3].Until = hoursAgo(21)
+	if link := newTimeline(c, timelineNow).Newest(); !strings.Contains(link, "at=b4") {
+		t.Errorf("without them, the link is %s", link)
+	}
+}
+
 func TestChoice(t *testing.T) {
 	withStore := func(c message.Command) message.Command { return c.With(message.Flag{Name: "--store", Value: "/s"}) }
 	unlisted := eventfulCluster()
