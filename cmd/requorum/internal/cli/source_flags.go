@@ -114,14 +114,18 @@ func inheritFlags(given, taken map[string]*pflag.Flag) []message.Flag {
 
 	flags := FlagsOf("--store", given["store"])
 	for _, usual := range slices.Sorted(maps.Keys(given)) {
-		switch f := given[usual]; {
-		case usual == "store", !f.Changed, taken[usual] == nil:
-		case usual == "user":
-			withoutPassword, _, _ := strings.Cut(f.Value.String(), ":")
-			flags = append(flags, message.Flag{Name: "--user", Value: withoutPassword})
-		default:
-			flags = append(flags, FlagsOf("--"+taken[usual].Name, f)...)
+		if f := given[usual]; usual != "store" && f.Changed && taken[usual] != nil {
+			flags = append(flags, passOn(f, taken[usual])...)
 		}
+	}
+	return flags
+}
+
+// passOn returns the value of a given flag for the flag of another command. It leaves out a password.
+func passOn(given, taken *pflag.Flag) []message.Flag {
+	flags := FlagsOf("--"+taken.Name, given)
+	if given.Name == "user" && len(flags) > 0 {
+		flags[0].Value, _, _ = strings.Cut(flags[0].Value, ":")
 	}
 	return flags
 }
@@ -137,7 +141,7 @@ func WithOverrides(a *App, c message.Command) message.Command {
 	given, taken := SourceFlags(a.Flags), NeededSourceFlags(cmd.Flags())
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if taken[name] != nil {
-			c = c.With(FlagsOf("--"+taken[name].Name, given[name])...)
+			c = c.With(passOn(given[name], taken[name])...)
 		}
 	}
 	return c

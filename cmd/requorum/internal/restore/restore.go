@@ -146,13 +146,22 @@ func offerKeys(env *wiring.Env, err error, what string, args ...string) error {
 	args = slices.DeleteFunc(args, func(arg string) bool { return arg == "" })
 	putBack := message.Run("restore-keys", args...).Noting("puts " + what + " back")
 	putBack.Command.IsGlobal = len(args) == 0 // it needs no name either
-	for _, flag := range []string{"at", "from", "plan", "dry-run", "yes"} {
+
+	// --yes does not apply to a command that cannot name the same state.
+	state, answers := []string{"at"}, []string{"plan", "dry-run"}
+	from := env.Flags.Lookup("from").Value.String()
+	if strings.HasPrefix(from, "file:") {
+		state, from = append(state, "from"), ""
+	}
+	if from == "" && !env.Flags.Changed("before") {
+		answers = append(answers, "yes")
+	}
+	for _, flag := range slices.Concat(state, answers) {
 		putBack = putBack.With(cli.FlagsOf("--"+flag, env.Flags.Lookup(flag))...)
 	}
 	putBack.Command = cli.WithOverrides(env.App, putBack.Command)
 
-	asksNothing := slices.ContainsFunc([]string{"plan", "dry-run", "yes"}, env.Flags.Changed)
-	if !asksNothing && !cli.IsTerminal(env.In) {
+	if !slices.ContainsFunc(answers, env.Flags.Changed) && !cli.IsTerminal(env.In) {
 		putBack = putBack.With(message.Switch("--plan")).
 			Noting("shows the change; with --yes instead, it puts " + what + " back")
 	}
