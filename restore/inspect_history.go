@@ -24,6 +24,8 @@ type storedBackups struct {
 
 	given        *history.History // see takeHandover
 	skipsRecords bool             // a diagnosis needs none
+	// listsRecordsAhead makes a diagnosis list all records meanwhile, for the check and the plan of a repair.
+	listsRecordsAhead bool
 }
 
 // storedHistory is the history of the cluster, with what only a restore adds to it.
@@ -53,6 +55,8 @@ func (sb *storedBackups) loadRepository(ctx context.Context, repo Repository) (*
 	since := sb.Now().Add(-recordsFor)
 	var records repository.RecordList
 	switch h.loaded, sb.given = sb.given, nil; {
+	case h.loaded == nil && sb.listsRecordsAhead:
+		h.loaded = history.LoadWithRecords(ctx, repo, time.Time{})
 	case h.loaded == nil && sb.skipsRecords:
 		h.loaded = history.Load(ctx, repo)
 	case h.loaded == nil:

@@ -109,6 +109,7 @@ func (r *Restorer) Survey(ctx context.Context, q SurveyRequest) (diagnosis.Surve
 	o.Members = limitHosts(o.Members)
 	run := newRestoration(&o, intent{Without: q.Gone, Fenced: q.Gone})
 	run.handover, run.fleet.endpoints, run.archive.skipsRecords = r.Handover, q.Endpoints, true
+	run.archive.listsRecordsAhead = r.Handover != nil
 	r.Handover.Forget() // an earlier survey
 	g, err := run.gatherer.gather(ctx)
 	if err != nil {
