@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
@@ -54,7 +56,24 @@ func newAgedSite(t testing.TB, program string, age storeAge) *agedSite {
 	database, _ := w.database(t, s.revision)
 	must(t, os.WriteFile(filepath.Join(s.servers.Members[0].DataDir, "member", "snap", "db"), database, 0o600))
 	s.servers.Start(t)
+	s.addRaftEntries(t, int64(age.every)*perHour)
 	return s
+}
+
+// addRaftEntries raises the raft index, but not the revision. With fewer entries than revisions since its last backup,
+// a cluster counts as restored by hand.
+func (s *agedSite) addRaftEntries(t testing.TB, count int64) {
+	t.Helper()
+	client := s.servers.Client(t)
+	var writers errgroup.Group
+	writers.SetLimit(256)
+	for range count {
+		writers.Go(func() error {
+			_, err := client.Delete(t.Context(), "/missing")
+			return err
+		})
+	}
+	must(t, writers.Wait())
 }
 
 func (s *agedSite) cluster(t testing.TB) *config.Cluster {

@@ -70,13 +70,15 @@ func costsOfOutage() []cost {
 	}
 }
 
+// costOfBackup includes the last 8 changes, with which the cluster is compared, and the record of an earlier drill.
 func (s *agedSite) costOfBackup() cost {
-	return cost{name: "backup", args: []string{"backup", "dcs"}, shows: fmt.Sprint(s.revision), requests: 20, inARow: 12}
+	return cost{name: "backup", args: []string{"backup", "dcs"}, shows: fmt.Sprint(s.revision), requests: 22 + 8,
+		inARow: 12}
 }
 
 // costsOfRoutine are those of the other commands, on the store of a week.
 func (s *agedSite) costsOfRoutine() []cost {
-	const lastHour = int(perHour) // objects of changes
+	const lastHour = 50 // objects of changes, just before serve joins them
 	key := agedKey(0)
 	return []cost{
 		{name: "log", args: []string{"log", "dcs", key}, shows: key, requests: 30 + lastHour},
@@ -90,12 +92,16 @@ func (s *agedSite) costsOfRoutine() []cost {
 		{name: "verify", args: []string{"verify", "dcs"}, shows: "ok (full)", requests: 50 + week.hours + lastHour},
 		{name: "config", args: []string{"config", "check"}, shows: "would work", requests: 150 + 2*week.hours + lastHour},
 		// The choice of the state, the restore, the proof of the changes and the readiness each read the last hour.
-		{name: "drill", args: []string{"drill", "dcs"}, requests: 300 + 4*lastHour},
+		{name: "drill", args: []string{"drill", "dcs"}, requests: 200 + 4*lastHour},
 	}
 }
 
 // keptConnections is the most connections that a command may open. It is what the client of S3 keeps.
 const keptConnections = 128
+
+// splitWaves is the number of further round trips that a command may show. A waveGate stops waiting for a client that
+// gets no processor for a second, and then counts one wave as two.
+const splitWaves = 2
 
 func (s *agedSite) checkCosts(t *testing.T, costs []cost) {
 	for _, c := range costs {
@@ -122,7 +128,7 @@ func (s *agedSite) checkCosts(t *testing.T, costs []cost) {
 			if len(made) > c.requests {
 				t.Errorf("%d requests, want at most %d", len(made), c.requests)
 			}
-			if len(trips) > c.inARow {
+			if len(trips) > c.inARow+splitWaves {
 				t.Errorf("%d round trips in a row, want at most %d", len(trips), c.inARow)
 			}
 			if connections > keptConnections {
