@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/internal/diagnosis"
@@ -27,7 +28,7 @@ func (t Target) gatherRound(ctx context.Context, r *Result) (serving bool) {
 	case t.HasNoEndpoints:
 		r.addUnseen("etcd itself", ", because the configuration has no endpoints")
 	case t.isElsewhere(ctx, r):
-		r.addUnseen("etcd itself", ", because its backups are taken on another machine; name it with --endpoints")
+		r.addUnasked(ctx)
 	default:
 		if ob.client, unusable = t.Connect(nil); unusable == nil {
 			defer ob.client.Close()
@@ -56,8 +57,8 @@ func (t Target) gatherRound(ctx context.Context, r *Result) (serving bool) {
 	return o.Healthy > 0
 }
 
-// isElsewhere reports whether no one has named the endpoint, nothing listens there, and the newest backup shows that
-// etcd runs on other machines. Then the closed port is no outage.
+// isElsewhere reports whether no one has named the endpoint, nothing listens there, and the newest backup shows
+// nothing of this machine. Then the closed port proves no outage.
 func (t Target) isElsewhere(ctx context.Context, r *Result) bool {
 	if !t.HasDefaultEndpoint || t.Repair != nil {
 		return false
@@ -77,6 +78,29 @@ func (t Target) isElsewhere(ctx context.Context, r *Result) bool {
 	defer client.Close()
 	mayListen := func(h etcd.MemberHealth) bool { return etcd.AnswerOf(h.Err) != etcd.AnswerNothingListens }
 	return !slices.ContainsFunc(client.Health(ctx), mayListen)
+}
+
+// addUnasked adds that etcd was not found at the default endpoint. Unless its members have addresses of other machines,
+// it may be a container of this one that has stopped.
+func (r *Result) addUnasked(ctx context.Context) {
+	if manifest, _ := r.History.LatestManifest(ctx); hasRemoteMember(manifest) { // isElsewhere has read it
+		r.addUnseen("etcd itself", ", because it runs on other machines; name it with --endpoints")
+		return
+	}
+	r.add(NewFinding(message.UnknownSeverity, ProblemUnasked, "nothing listens at "+cluster.DefaultEndpoint+
+		", and the backups are taken under another host name, so etcd may run elsewhere", "name it with --endpoints"))
+}
+
+// hasRemoteMember reports whether a member advertises an address that means the same on every machine. Loopback and
+// the short names of containers do not.
+func hasRemoteMember(m catalog.Manifest) bool {
+	isRemote := func(raw string) bool {
+		u, err := url.Parse(raw)
+		return err == nil && strings.ContainsAny(u.Hostname(), ".:") && !network.IsThisMachine(u.Hostname())
+	}
+	return slices.ContainsFunc(m.Members, func(member catalog.Member) bool {
+		return slices.ContainsFunc(member.ClientURLs, isRemote)
+	})
 }
 
 // mayRunHere reports whether a member of a backup may run on this machine. A loopback URL leads to the machine that has

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"net"
+	"net/url"
 	"slices"
 	"time"
 
@@ -57,16 +59,41 @@ func (ob *Observer) recallMembers(ctx context.Context, o *diagnosis.Survey) {
 	}
 	voters := slices.DeleteFunc(slices.Clone(manifest.Members), func(m catalog.Member) bool { return m.Learner })
 	o.Recall(len(voters))
-	if r.AreEndpointsUnproven && t.HasConfigFile && t.Repair == nil && manifest.Member != nil {
-		for _, m := range voters {
-			r.OtherURLs = append(r.OtherURLs, m.ClientURLs...)
-		}
+	if !r.AreEndpointsUnproven || !t.HasConfigFile || t.Repair != nil || manifest.Member == nil {
+		return
 	}
+
+	var urls []string
+	for _, m := range voters {
+		urls = append(urls, m.ClientURLs...)
+	}
+	mayBeMember := func(m diagnosis.ObservedMember) bool {
+		return slices.ContainsFunc(urls, func(u string) bool { return mayBeAlias(m.Endpoint, u) })
+	}
+	if !slices.ContainsFunc(o.Members, mayBeMember) {
+		r.OtherURLs = urls
+	}
+}
+
+// mayBeAlias reports whether two URLs may lead to one server: they have the same port, and the same host or one that is
+// a name or a local address.
+func mayBeAlias(a, b string) bool {
+	first, errFirst := url.Parse(a)
+	second, errSecond := url.Parse(b)
+	if errFirst != nil || errSecond != nil {
+		return true
+	}
+	isAmbiguous := func(host string) bool {
+		ip := net.ParseIP(host)
+		return ip == nil || ip.IsLoopback() || ip.IsUnspecified()
+	}
+	return first.Host == second.Host ||
+		first.Port() == second.Port() && (isAmbiguous(first.Hostname()) || isAmbiguous(second.Hostname()))
 }
 
 // namesEndpointOf reports whether a backup was taken from an endpoint of a survey, or lists one as a client URL.
 func namesEndpointOf(manifest catalog.Manifest, o diagnosis.Survey) bool {
-	isAsked := func(url string) bool { return o.MemberAt(url).Endpoint != "" }
+	isAsked := func(u string) bool { return o.MemberAt(u).Endpoint != "" }
 	return manifest.Member != nil && isAsked(manifest.Member.Endpoint) ||
 		slices.ContainsFunc(manifest.Members, func(m catalog.Member) bool {
 			return slices.ContainsFunc(m.ClientURLs, isAsked)

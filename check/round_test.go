@@ -175,3 +175,26 @@ func TestBackupShowsWhetherEtcdMayRunHere(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAnAddressOfAnotherMachineIsRemote(t *testing.T) {
+	for url, want := range map[string]bool{
+		"https://192.0.2.1:2379": true, "http://db.invalid:2379": true,
+		"http://localhost:2379": false, "http://127.0.0.1:2379": false, "http://etcd:2379": false,
+	} {
+		if got := hasRemoteMember(catalog.Manifest{Members: []catalog.Member{{ClientURLs: []string{url}}}}); got != want {
+			t.Errorf("%s: %t", url, got)
+		}
+	}
+}
+
+// An endpoint that only spells a member differently proves an outage like any other.
+func TestAliasOfAMemberIsNoFormerMember(t *testing.T) {
+	for endpoint, want := range map[string]bool{
+		"http://db.invalid:2379": true, "http://127.0.0.1:2379": true, "https://192.0.2.1:2379": true,
+		"http://192.0.2.9:2379": false, "http://127.0.0.1:2479": false,
+	} {
+		if got := mayBeAlias(endpoint, "http://192.0.2.1:2379"); got != want {
+			t.Errorf("%s: %t", endpoint, got)
+		}
+	}
+}

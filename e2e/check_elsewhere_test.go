@@ -15,7 +15,8 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
-// A closed default endpoint is an outage on the machine that has taken the backups, and none on a laptop.
+// A closed default endpoint is an outage on the machine that has taken the backups, and proves none on a laptop.
+// This member advertises loopback, so it could also be a container there.
 func TestCheckOfAStoreOnAnotherMachine(t *testing.T) {
 	t.Parallel()
 	need.Root(t)
@@ -29,7 +30,7 @@ func TestCheckOfAStoreOnAnotherMachine(t *testing.T) {
 	}
 
 	checkAfter("true").Exits(t, checkCritical)
-	r := checkAfter("hostname laptop").Exits(t, command.ExitOK, "etcd was not asked, last backup")
+	r := checkAfter("hostname laptop").Exits(t, checkUnknown, "etcd was not asked, last backup")
 	mustLack(t, r, "requorum restore", "is stopped")
 }
 
