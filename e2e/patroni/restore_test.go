@@ -76,7 +76,8 @@ func (l *lab) begin(args ...string) *command.Command {
 	l.t.Helper()
 	l.configure()
 	line := append([]string{l.program}, args...)
-	if slices.Contains(args, "repair") || slices.Contains(args, "restore") || slices.Contains(args, "rollback") {
+	startsEtcd := slices.Contains(args, "repair") || slices.Contains(args, "restore") || slices.Contains(args, "rollback")
+	if startsEtcd && l.program == program { // a released program can take a check for a running etcd
 		l.begun = l.startMonitored(line...)
 	} else {
 		l.begun = command.Start(l.t, command.Options{Dir: l.dir}, line...)
