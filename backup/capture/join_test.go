@@ -417,6 +417,15 @@ func TestJoiner(t *testing.T) {
 		})
 	}
 
+	runSite(t, "a store that denies every deletion gets no probe", func(s *site) {
+		s.overwrite(8)
+		s.joiner = &Joiner{Repository: s.open(storagetest.Faults{Delete: func(string) error { return storage.ErrDenied }})}
+		err := s.round()
+		if results, _ := s.keys(); !errors.Is(err, storage.ErrDenied) || len(results) > 0 {
+			s.t.Errorf("the store has %q: %v", results, err)
+		}
+	})
+
 	runSite(t, "the next process ends an interrupted join", func(s *site) {
 		s.overwrite(12)
 		s.joiner.Repository = s.open(storagetest.Faults{Delete: func(key string) error {

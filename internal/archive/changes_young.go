@@ -86,8 +86,12 @@ func (a *Archive) ProbeReplace(ctx context.Context, store, key string) error {
 }
 
 // ProbeDelete stores an empty search result and deletes it, which shows every refusal to delete young objects.
-// Otherwise a join would show it, and leave its revisions in the store twice. The stream must have objects.
+// Otherwise a join would show it, and leave its revisions in the store twice. The store must have objects.
 func (a *Archive) ProbeDelete(ctx context.Context, s *Stream, store string) error {
+	s = s.In(store)
+	if err := a.ProbeReplace(ctx, store, s.Key(s.Objects[len(s.Objects)-1].Label)); err != nil { // that leaves no object
+		return err
+	}
 	key := s.Key(newSearchLabel(s.End().Span, time.Now()))
 	if _, err := a.store(store).Put(ctx, key, strings.NewReader("")); err != nil {
 		return err
