@@ -125,7 +125,12 @@ func (h hostServers) assign(m *foundMember) bool {
 func (h hostServers) assignTo(m *foundMember, s local.Server) {
 	m.runBy(s)
 	m.container = h.containerOf(s)
-	if u := h.clientURLOf(s); u != "" {
+	u := h.clientURLOf(s)
+	if u == "" {
+		return
+	}
+	hasAnsweredElsewhere := len(m.ClientURLs) > 0 && !slices.Contains(clientURLs(s), m.ClientURLs[0])
+	if isContainer(s) || !hasAnsweredElsewhere {
 		m.ClientURLs = append([]string{u}, m.ClientURLs...)
 	}
 }
