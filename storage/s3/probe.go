@@ -26,7 +26,7 @@ func (s *Store) Probe(ctx context.Context, size int64) error {
 }
 
 // ProbeWriteOnly is for [storage.ProbeWriteOnly]. It uploads a small part to see whether the server acknowledges the
-// checksum, and aborts the upload.
+// checksum, and aborts the upload if it may.
 func (s *Store) ProbeWriteOnly(ctx context.Context) error {
 	u := &upload{s: s, key: path.Join(s.o.Prefix, storage.ProbeKey)}
 	if err := u.begin(ctx); err != nil {
