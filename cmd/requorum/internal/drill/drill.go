@@ -48,8 +48,8 @@ signed if drill_signing_key_file is configured.
 Afterwards the drill asks the real hosts and clients, as config check does, whether a restore would work today. If it
 would not, or if an objective was missed, the exit code is 3. With --store, it asks no hosts and clients.
 
-The drill also applies the changes that serve has captured since the backup, and checks them as verify does. For the RPO,
-it asks the running cluster whether it has more.
+The drill also applies the changes that serve has captured since the backup, and checks them as verify does. For the
+RPO, it asks the running cluster whether it has more.
 
 With --live, the drill runs on the real members of a cluster that has "live_drills: allowed": it takes a backup,
 stops etcd, restores the cluster from that backup and the later writes in a member's raft log, and waits for the real
