@@ -88,7 +88,8 @@ $(RCLONE):
 	@command -v micromamba >/dev/null || { echo "install micromamba: it brings rclone from conda-forge"; exit 1; }
 	micromamba create -y -q -p $(CACHE)/rclone-$(RCLONE_VERSION) --override-channels -c conda-forge rclone=$(RCLONE_VERSION)
 
-bench-requests: ## the requests of serve in a simulated day, on mocks of S3 and Azure
+bench-requests: servers ## the requests and round trips of commands on old stores; those of serve in a simulated day, on mocks of S3 and Azure
+	$(GO) test -count 1 -v -run '^TestRequests$$' -timeout 20m ./e2e/bench
 	$(GO) test -count 1 -v -run TestRequestsOfADay -timeout 60m ./service
 
 bench-disk: packages servers ## the same with smaller databases on a disk that writes MBPS=125 MB/s (needs root)

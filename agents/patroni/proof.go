@@ -127,8 +127,8 @@ func (p *proof) isComparable() bool { return p.done.Revision > 0 && p.whyIncompa
 func (p *proof) whyIncomparable() string {
 	last, known := p.base.primary()
 	leader, seen := string(p.now.scope.value("leader")), p.release.primary != "" // else an earlier call ended the hold
-	unseen := slices.IndexFunc(p.now.answers, func(w answer) bool {              // the leader lacks none of its own rows
-		return p.base.Holds && w.name != leader && !p.release.hasSeen(w.base)
+	unseen := slices.IndexFunc(p.now.answers, func(w answer) bool {
+		return p.base.Holds && w.name != leader && !p.release.hasSeen(w.base) // the leader lacks none of its own rows
 	})
 	history := p.now.scope.history()
 	replaced := slices.IndexFunc(history, func(c change) bool {

@@ -41,6 +41,7 @@ func TestRequests(t *testing.T) {
 		t.Run("serve", s.checkServe)
 	})
 	t.Run("daily", func(t *testing.T) {
+		need.Tier(t, need.Nightly)
 		s := newSite(t, daily)
 		s.checkCosts(t, append(costsOfOutage(), s.costOfBackup()))
 	})
@@ -117,7 +118,7 @@ func (s *agedSite) checkCosts(t *testing.T, costs []cost) {
 			s.proxy.take()
 			s.proxy.connections.Store(0)
 			var trips waves
-			if c.inARow > 0 {
+			if c.inARow > 0 && need.Reaches(need.Nightly) { // beside other tests, the gate can split any wave
 				trips = s.proxy.countWaves(run)
 			} else {
 				run()
