@@ -36,10 +36,6 @@ var onlyParsed = map[string][]string{
 	},
 	"the package under systemd": {"requorum init --share-secrets --daily-check"},
 	"Kubernetes": {
-		"helm install requorum deploy/helm/requorum -n db --wait --set image=IMAGE,kubeadm=true " +
-			"--set store.s3.bucket=backups,store.s3.region=eu-central-1,environmentSecret=bucket " +
-			`--set "identitySecret=keys,recipients={$recipient},signingSecret=keys,signers={$signer}"`,
-		"kubectl -n db exec deploy/requorum -- /requorum drill",
 		"kubectl -n db create job requorum-restore --from cronjob/requorum-restore",
 		"kubectl -n db wait job/requorum-restore --for 'jsonpath={.status.ready}=1' --timeout 5m",
 		"kubectl -n db exec -it job/requorum-restore -- /requorum restore",
