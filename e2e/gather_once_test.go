@@ -96,7 +96,7 @@ func TestListingsOfCommands(t *testing.T) {
 	}
 
 	const (
-		backup  = 2          // before the snapshot; after it
+		backup  = 3          // before the snapshot; after it; whether the new backup is hidden from listings
 		restore = 3 + backup // the plan; before the old data is exchanged; the new line
 	)
 	expect("backup dcs", backup)
