@@ -12,8 +12,8 @@ import (
 	"github.com/requorum/requorum/storage"
 )
 
-// rights contains the IAM action that each request needs. A request for one version of an object needs the action with
-// the suffix Version, if hasVersionRight reports it.
+// rights contains the IAM action that each request needs. A request for one version of an object can need the action
+// with the suffix Version, if hasVersionRight reports it. MinIO asks for the plain one then, too.
 var rights = map[string]string{
 	"PutObject":               "s3:PutObject",
 	"CreateMultipartUpload":   "s3:PutObject",
@@ -51,7 +51,7 @@ func (s *Store) explainDenial(err error) string {
 	right := rights[op.OperationName]
 	usesKMS := strings.HasPrefix(s.o.SSE, "aws:kms") && (right == "s3:PutObject" || right == "s3:GetObject")
 	if hasVersionRight(right) && isAboutVersion(err) {
-		right += "Version"
+		right += " and " + right + "Version"
 	}
 	text := "the request " + op.OperationName + " needs " + right + ": " + checkPolicies
 	switch {

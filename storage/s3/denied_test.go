@@ -36,9 +36,9 @@ func TestDenialNamesRequestAndRight(t *testing.T) {
 		{operations["put"](ctx, s), "PutObject", "s3:PutObject", false},
 		{s.Probe(ctx, 0), "CreateMultipartUpload", "s3:PutObject", false},
 		{operations["get"](ctx, s), "GetObject", "s3:GetObject", false},
-		{operations["get"](storage.WithVersion(ctx, "1"), s), "GetObject", "s3:GetObjectVersion", false},
+		{operations["get"](storage.WithVersion(ctx, "1"), s), "GetObject", "s3:GetObject and s3:GetObjectVersion", false},
 		{operations["list"](ctx, s), "ListObjectsV2", "s3:ListBucket", false},
-		{operations["delete"](ctx, s), "DeleteObject", "s3:DeleteObjectVersion", false},
+		{operations["delete"](ctx, s), "DeleteObject", "s3:DeleteObject and s3:DeleteObjectVersion", false},
 		{listErr, "ListMultipartUploads", "s3:ListBucketMultipartUploads", true},
 		{s.Abort(ctx, storage.Unfinished{Key: "k", ID: "1"}), "AbortMultipartUpload", "s3:AbortMultipartUpload", true},
 	} {
