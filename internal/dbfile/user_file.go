@@ -146,8 +146,7 @@ func (x *extraction) fromFile(ctx context.Context, u UserFile) (Extracted, error
 		if !u.AcceptsKeyList {
 			return Extracted{}, ErrKeyList
 		}
-		const note = "it has only the keys that were saved as JSON"
-		return Extracted{IsKeyList: true, Note: note}, writeKeyList(ctx, x.dst, content, x.requireRoom)
+		return writeKeyList(ctx, x.dst, content, x.requireRoom)
 	}
 
 	switch err := x.copyDatabase(ctx, content); {

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/base64"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"errors"
@@ -50,16 +51,17 @@ func beginsAsJSON(r *bufio.Reader) bool {
 
 // writeKeyList writes a database with the keys of a key list to the empty file dst. The keys keep their revisions. The
 // database is compacted, because their history is unknown. requireRoom is asked before dst grows by some bytes.
-func writeKeyList(ctx context.Context, dst *os.File, text io.Reader, requireRoom func(int64) error) error {
+func writeKeyList(ctx context.Context, dst *os.File, text io.Reader, requireRoom func(int64) error) (
+	Extracted, error) {
 	a, err := Append(dst)
 	if err != nil {
-		return err
+		return Extracted{}, err
 	}
 
 	const roomStep = 16 << 20
 	var room int
 	var row []byte
-	revision, err := readKeyList(disk.NewContextReader(ctx, text), func(kv *mvccpb.KeyValue) (err error) {
+	list, err := readKeyList(disk.NewContextReader(ctx, text), func(kv *mvccpb.KeyValue) (err error) {
 		if row, err = RowOf(row, &mvccpb.Event{Kv: kv}); err != nil {
 			return err
 		}
@@ -72,14 +74,26 @@ func writeKeyList(ctx context.Context, dst *os.File, text io.Reader, requireRoom
 		return a.insert(kv.ModRevision, row)
 	})
 	if err == nil {
-		err = errors.Join(a.AddLeases(nil), a.Compact(revision))
+		err = errors.Join(a.AddLeases(nil), a.Compact(list.revision))
 	}
-	return cmp.Or(context.Cause(ctx), errors.Join(err, a.Close()))
+
+	x := Extracted{IsKeyList: true, Note: "it has only the keys that were saved as JSON"}
+	if list.omitted > 0 {
+		x.Note = fmt.Sprintf("it has only %d of %d keys, as from --limit", list.entries, int64(list.entries)+list.omitted)
+	}
+	return x, cmp.Or(context.Cause(ctx), errors.Join(err, a.Close()))
 }
 
-// readKeyList calls add once for each key of a key list, and returns the newest revision that the list names. The text
-// can have the output of several commands, one after the other.
-func readKeyList(text io.Reader, add func(*mvccpb.KeyValue) error) (revision int64, err error) {
+// A keyListSummary describes a key list that was read.
+type keyListSummary struct {
+	revision int64 // the newest one that the list names
+	entries  int
+	omitted  int64 // keys that etcd had beyond the limit of the last command
+}
+
+// readKeyList calls add once for each key of a key list. The text can have the output of several commands, one after
+// the other.
+func readKeyList(text io.Reader, add func(*mvccpb.KeyValue) error) (_ keyListSummary, err error) {
 	r := &keyListReader{add: add, seed: maphash.MakeSeed(), seen: map[uint64]uint64{}}
 	r.text.R = decodeText(text)
 	r.decoder = jsontext.NewDecoder(&r.text)
@@ -89,18 +103,27 @@ func readKeyList(text io.Reader, add func(*mvccpb.KeyValue) error) (revision int
 
 	switch {
 	case r.addErr != nil:
-		return 0, r.addErr
+		err = r.addErr
 	case r.text.N == 0:
-		return 0, message.Usage("an entry of the JSON is larger than %s", catalog.Size(maxEntryBytes))
+		err = message.Usage("an entry of the JSON is larger than %s", catalog.Size(maxEntryBytes))
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return 0, message.Usage("the JSON is incomplete: it ends after %s", catalog.Count(r.entries, "key"))
+		err = message.Usage("the JSON is incomplete: it ends after %s", catalog.Count(r.entries, "key"))
+	case errors.As(err, new(base64.CorruptInputError)):
+		err = message.Usage(`entry %d of the JSON is not in base64, as "kvs" must be; if all keys and values are plain `+
+			`text, rename "kvs" to "keys"`, r.entries+1)
 	case err != io.EOF:
-		return 0, message.Usage("%w", err)
+		err = message.Usage("%w", err)
 	case r.entries == 0:
-		return 0, message.Usage("the JSON has no keys: %s", expectedJSON)
+		err = message.Usage("the JSON has no keys: %s", expectedJSON)
+	default:
+		err = nil
 	}
-	return r.revision, nil
+	return r.keyListSummary, err
 }
+
+// errUnwrapped is about entries without their object, whose name alone shows whether they are in base64.
+var errUnwrapped = errors.New(`the JSON has entries without the object around them: wrap those of etcdctl with ` +
+	`jq -s '{kvs: flatten}', and those of requorum or in plain text with jq -s '{keys: flatten}'`)
 
 const expectedJSON = "expected the output of etcdctl get -w json, or of requorum get -o json"
 
@@ -112,11 +135,10 @@ type keyListReader struct {
 	add    func(*mvccpb.KeyValue) error
 	addErr error
 
-	seed     maphash.Seed
-	seen     map[uint64]uint64 // the hash of each key with its value, by the hash of the key
-	entries  int
-	bytes    int64
-	revision int64
+	seed  maphash.Seed
+	seen  map[uint64]uint64 // the hash of each key with its value, by the hash of the key
+	bytes int64
+	keyListSummary
 }
 
 // next returns the decoder, which may then read one more entry.
@@ -137,13 +159,25 @@ func (r *keyListReader) enter(kind jsontext.Kind) error {
 
 // readOutput reads the object that one command has printed. After the last object, the error is io.EOF.
 func (r *keyListReader) readOutput() error {
+	if r.next().PeekKind() == '[' {
+		return errUnwrapped
+	}
 	if err := r.enter('{'); err != nil {
 		return err
 	}
+
+	var count decimal // of all keys in the range, if hasMore
+	hasMore, before := false, r.entries
 	for {
 		name, err := r.next().ReadToken()
-		if err != nil || name.Kind() == '}' {
+		if err != nil {
 			return err
+		}
+		if name.Kind() == '}' {
+			if r.omitted = 0; hasMore { // an earlier output can be an earlier page
+				r.omitted = int64(count) - int64(r.entries-before)
+			}
+			return nil
 		}
 
 		var header struct {
@@ -158,6 +192,12 @@ func (r *keyListReader) readOutput() error {
 			err = json.UnmarshalDecode(r.next(), &header)
 		case "revision":
 			err = json.UnmarshalDecode(r.next(), &header.Revision)
+		case "more":
+			err = json.UnmarshalDecode(r.next(), &hasMore)
+		case "count":
+			err = json.UnmarshalDecode(r.next(), &count)
+		case "key", "key_base64":
+			err = errUnwrapped
 		default:
 			err = r.next().SkipValue()
 		}

@@ -119,14 +119,16 @@ func TestLongKeyListInAnyOrder(t *testing.T) {
 
 func TestBadKeyListIsAUsageError(t *testing.T) {
 	for text, want := range map[string]string{
-		etcdctlJSON[:200]:                                    "incomplete",
-		strings.TrimSuffix(ownJSON, "}\n"):                   "incomplete",
-		ownJSON + "Error: context deadline exceeded":         "invalid character",
-		`{"header":{"revision":9}}`:                          "has no keys",
-		`[{"key":"L2E=","value":"MQ=="}]`:                    "expected the output",
+		etcdctlJSON[:200]:                            "incomplete",
+		strings.TrimSuffix(ownJSON, "}\n"):           "incomplete",
+		ownJSON + "Error: context deadline exceeded": "invalid character",
+		`{"header":{"revision":9}}`:                  "has no keys",
+		`[{"key":"L2E=","value":"MQ=="}]`:            "{kvs: flatten}",
+		`{"key":"L2E="}` + "\n" + `{"key":"L2I="}`:   "{kvs: flatten}",
+		`{"kvs":5}`:                                          "expected the output",
 		`{"kvs":[{"key":"L2E=","version":1}]}`:               "--keys-only",
 		`{"keys":[{"key":"/a","size":1}]}`:                   "--keys-only",
-		`{"kvs":[{"key":"/app/a","value":"1"}]}`:             "base64",
+		`{"kvs":[{"key":"/app/a","value":"1"}]}`:             "rename",
 		`{"kvs":[{"value":"MQ=="}]}`:                         "has no key",
 		`{"keys":[{"key":"a","value":"Ã¤","size":2}]}`:       "had 2",
 		`{"keys":[{"key":"a","value":"","version":-1}]}`:     "never writes",
@@ -137,6 +139,15 @@ func TestBadKeyListIsAUsageError(t *testing.T) {
 		_, _, err := extractContent(t, []byte(text))
 		if !errors.As(err, new(message.UsageError)) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestKeyListThatWasCutByALimit(t *testing.T) {
+	page := strings.Replace(etcdctlJSON, `"count":3`, `"more":true,"count":23`, 1)
+	for text, isCut := range map[string]bool{page: true, etcdctlJSON: false, page + etcdctlJSON: false} {
+		if _, x, err := extractContent(t, []byte(text)); err != nil || strings.Contains(x.Note, "3 of 23 keys") != isCut {
+			t.Errorf("%s: %+v, %v", text, x, err)
 		}
 	}
 }
@@ -222,7 +233,7 @@ func FuzzKeyList(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		seen := map[string]bool{}
 		var newest int64
-		revision, err := readKeyList(strings.NewReader(text), func(kv *mvccpb.KeyValue) error {
+		list, err := readKeyList(strings.NewReader(text), func(kv *mvccpb.KeyValue) error {
 			row := must(RowOf(nil, &mvccpb.Event{Kv: kv}))
 			if _, _, err := parseRow(rowKey{main: kv.ModRevision}.bytes(), row); err != nil || seen[string(kv.Key)] {
 				t.Errorf("%v is repeated, or no row of etcd: %v", kv, err)
@@ -230,8 +241,8 @@ func FuzzKeyList(f *testing.F) {
 			seen[string(kv.Key)], newest = true, max(newest, kv.ModRevision)
 			return nil
 		})
-		if err == nil && (len(seen) == 0 || revision < newest) {
-			t.Errorf("%d keys up to revision %d were accepted as revision %d", len(seen), newest, revision)
+		if err == nil && (len(seen) == 0 || list.revision < newest) {
+			t.Errorf("%d keys up to revision %d were accepted as revision %d", len(seen), newest, list.revision)
 		}
 	})
 }

@@ -3,6 +3,7 @@ package backups
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/requorum/requorum/cluster"
@@ -43,11 +44,13 @@ func showFile(ctx context.Context, a *cli.App, c *cluster.Cluster) error {
 	}
 
 	line := func(name, value string) { message.SafeLinef(a.Out, "%-14s %s", name, value) }
-	line("file", file.File+", "+catalog.Size(file.Bytes))
-	line("revision", describeRevision(file.Revision, file.CompactRevision, file.Keys, file.Leases))
-	if c.File.Extracted.IsKeyList { // the rest is unknown
+	if c.File.Extracted.IsKeyList { // the rest would describe the database that was built from it
+		line("file", file.File)
+		line("revision", fmt.Sprintf("%d, %s", file.Revision, catalog.Count(file.Keys, "key")))
 		return nil
 	}
+	line("file", file.File+", "+catalog.Size(file.Bytes))
+	line("revision", describeRevision(file.Revision, file.CompactRevision, file.Keys, file.Leases))
 	line("etcd", cmp.Or(strings.TrimSuffix(file.StorageVersion, ".0"), "3.5 or older"))
 	for _, m := range file.Members {
 		line("member", m.ID+" "+m.Name+" "+strings.Join(m.PeerURLs, ","))
