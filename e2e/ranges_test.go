@@ -60,12 +60,9 @@ func TestCompactedRevisions(t *testing.T) {
 	s.run("list", "dcs").Exits(t, command.ExitOK, "and the gaps")
 	s.run("list", "--ranges").Exits(t, command.ExitOK, fmt.Sprintf("gap    %d-%d", want[1].First, want[1].Last))
 	api := s.serveAPI()
-	until(t, "the ranges on the page", func() bool {
-		return strings.Contains(api(http.MethodGet, "/"), "UTC, and some earlier times")
+	until(t, "the gap on the page of the cluster", func() bool {
+		return strings.Contains(api(http.MethodGet, "/clusters/dcs"), ">gap<")
 	})
-	if page := api(http.MethodGet, "/clusters/dcs"); !strings.Contains(page, ">gap<") {
-		t.Errorf("the page of the cluster shows no gap:\n%s", page)
-	}
 	for _, text := range []string{s.run("list", "--ranges", "-o", "json").Stdout, api(http.MethodGet, "/api/v1/ranges"),
 		api(http.MethodGet, "/api/v1/clusters/dcs/ranges")} {
 		var got []span
