@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 // with what the command needs, or if it waits for them one after the other. With REQUORUM_BENCH_WITH=COMMIT, it runs
 // the program of that commit.
 func TestRequests(t *testing.T) {
-	need.Tier(t, need.CI)
+	need.Tier(t, need.Nightly) // beside other tests, timeouts repeat requests, and the gate splits round trips
 	var program string
 	commit := os.Getenv("REQUORUM_BENCH_WITH")
 	if commit != "" {
@@ -41,7 +41,6 @@ func TestRequests(t *testing.T) {
 		t.Run("serve", s.checkServe)
 	})
 	t.Run("daily", func(t *testing.T) {
-		need.Tier(t, need.Nightly)
 		s := newSite(t, daily)
 		s.checkCosts(t, append(costsOfOutage(), s.costOfBackup()))
 	})
@@ -118,7 +117,7 @@ func (s *agedSite) checkCosts(t *testing.T, costs []cost) {
 			s.proxy.take()
 			s.proxy.connections.Store(0)
 			var trips waves
-			if c.inARow > 0 && need.Reaches(need.Nightly) { // beside other tests, the gate can split any wave
+			if c.inARow > 0 {
 				trips = s.proxy.countWaves(run)
 			} else {
 				run()
