@@ -23,6 +23,7 @@ func TestRemovedScopeKeepsItsPrimary(t *testing.T) {
 	settings := l.get("config")
 	l.node("b").kill()
 	l.node("a").kill()
+	l.letIn("a")
 	stopBilling := l.leadOtherScope("billing")
 	etcdtest.Delete(t, l.client(), l.key(""), clientv3.WithPrefix())
 
