@@ -164,8 +164,8 @@ func TestMessages(t *testing.T) {
 	messages := regexp.MustCompile(`(?m)^\| (?:.* reports|.* begins with|message about .*?) \|.*\n\| ---.*\n((?:\|.*\n)+)`)
 	variable := regexp.MustCompile("; | or |[`…]|\\b(?:cluster|main|m1|m2|[A-Z]+|\\d+)\\b")
 	all, found := pages(t), 0
-	for _, page := range []string{"reference/restore.md", "emergency/patroni.md", "reference/patroni.md",
-		"reference/hosts.md"} {
+	for _, page := range []string{"reference/how-restore-works.md", "emergency/patroni.md",
+		"reference/patroni-restore.md", "reference/hosts.md"} {
 		for _, table := range messages.FindAllStringSubmatch(all["../docs/"+page], -1) {
 			for row := range strings.Lines(table[1]) {
 				message, _, _ := strings.Cut(strings.TrimPrefix(row, "| "), " | ")
@@ -196,6 +196,20 @@ func TestIndex(t *testing.T) {
 		if isManual && strings.Contains(page, "/") && !strings.Contains(all["../docs/README.md"], "]("+page+")") {
 			t.Errorf("docs/README.md has no link to %s", page)
 		}
+	}
+}
+
+// A page's name is enough to find the page.
+func TestPageNames(t *testing.T) {
+	named := map[string]string{}
+	for path := range pages(t) {
+		if !strings.HasPrefix(path, "../docs/") {
+			continue
+		}
+		if other, isTaken := named[filepath.Base(path)]; isTaken {
+			t.Errorf("%s and %s have the same name", path, other)
+		}
+		named[filepath.Base(path)] = path
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 // the state from the exit code and the first line.
 func TestIcingaExample(t *testing.T) {
 	t.Parallel()
-	page := read(t, "../docs/setup/alerts.md")
+	page := read(t, "../docs/setup/notifications.md")
 	list := regexp.MustCompile(`(?m)^  command = (\[.*\])$`).FindSubmatch(page)
 	rule := regexp.MustCompile(`nagios ALL=\(root\) NOPASSWD: ([^'\n]+)`).FindSubmatch(page)
 	var argv []string

@@ -191,7 +191,7 @@ func TestServiceReadsLocalFiles(t *testing.T) {
 	h.typeIn(t, "requorum -o json show dcs | tr -d ' \\n'", `"files":["`+file+`"]`)
 }
 
-// The commands of docs/setup/patroni.md lead to a running service and a passed drill.
+// The commands of docs/setup/patroni-backups.md lead to a running service and a passed drill.
 func TestSetupPatroni(t *testing.T) {
 	t.Parallel()
 	need.Tier(t, need.Nightly)
@@ -205,7 +205,7 @@ func TestSetupPatroni(t *testing.T) {
 	h := hosts[0]
 	s.letLogIn(t, h, hosts[1:]...)
 	installWithoutCloud(t, h)
-	h.follow(t, "patroni.md", "apt-get install ./requorum_*.deb", "", "10.0.0.2", hosts[1].addr, "10.0.0.3",
+	h.follow(t, "patroni-backups.md", "apt-get install ./requorum_*.deb", "", "10.0.0.2", hosts[1].addr, "10.0.0.3",
 		hosts[2].addr, "=ACCESS_KEY", "=incidents", "=SECRET_KEY", "=first-secret", "https://minio.example:9000",
 		"http://"+s3Address, "ssh root", "ssh -n root")
 	h.typeIn(t, "requorum schedules; systemctl is-active requorum", "drill")

@@ -69,7 +69,7 @@ func (i patroniInstaller) installation() installation {
 	return installation{
 		name: i.name, client: "Patroni behind HAProxy", isInCI: i.isInCI, hosts: 3, system: patroniRoot,
 		equipment: i.equipment, install: i.install,
-		setUp: instructions{"setup/patroni.md",
+		setUp: instructions{"setup/patroni-backups.md",
 			[]string{installPackage, exportLogin, "requorum init --store " + minioStore + " --encrypt"}},
 		repair: plainRepair, speed: i.speed,
 	}

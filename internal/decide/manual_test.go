@@ -25,7 +25,7 @@ This page explains how each situation arises: search it for the words of your me
 b1 a backup, l1 a [line](backups.md#lines) and r1 a run. An example without a command is from a plain restore.
 
 [Patroni](../emergency/patroni.md), [Kubernetes](../emergency/kubernetes.md) and
-[other jobs](restore.md#further-refusals) have further refusals.
+[other jobs](how-restore-works.md#further-refusals) have further refusals.
 `
 
 // The manual's page of refusals has every rule, with the first paragraph of its scenario and its first example.

@@ -25,7 +25,7 @@ import (
 // configureExample returns an environment with the example below a heading of the manual. Only its URL is replaced.
 func configureExample(t *testing.T, heading string, mock http.HandlerFunc) *wiring.Env {
 	t.Helper()
-	page, err := os.ReadFile("../../../../docs/setup/alerts.md")
+	page, err := os.ReadFile("../../../../docs/setup/notifications.md")
 	if err != nil {
 		t.Fatal(err)
 	}
