@@ -103,6 +103,9 @@ var (
 	readOnly = words("diff get lines list log runs show")
 )
 
+// toFillIn matches every value that the operator must replace. As an endpoint, URL would be the name of a host.
+var toFillIn = regexp.MustCompile(placeholder.String() + `|^(URL|DIR|ID)$`)
+
 // tryFirstOffers runs the first commands that a call offers, in a way that changes nothing. None may be a usage error.
 func (s *site) tryFirstOffers(c *call) {
 	if c.disturbed || c.signalled { // the offers can be about an earlier state
@@ -116,7 +119,7 @@ func (s *site) tryFirstOffers(c *call) {
 
 		name, trial := strings.ReplaceAll(offered.name(), " ", "-"), "--help"
 		switch {
-		case choice.First != "", slices.ContainsFunc(offered.args, placeholder.MatchString):
+		case choice.First != "", slices.ContainsFunc(offered.args, toFillIn.MatchString):
 		case slices.Contains(withPlan, name):
 			trial = "--plan"
 		case slices.Contains(readOnly, name):
