@@ -30,7 +30,7 @@ func composeInstallation(name, file string) installation {
 			})
 			return c
 		},
-		setUp:  instructions{"setup/docker.md", []string{installPackage, exportLogin, initAtAmazon}},
+		setUp:  instructions{"setup/serve.md", []string{installPackage, exportLogin, initAtAmazon}},
 		repair: instructions{"setup/docker.md", []string{createContainers, "requorum repair"}},
 	}
 }

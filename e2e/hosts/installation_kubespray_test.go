@@ -17,7 +17,7 @@ var kubespray = installation{
 	name: "Kubespray", client: kubernetesClient,
 	hosts: 3, system: debianRoot, hasOnlySudo: true, install: installKubespray,
 	equipment: func(t testing.TB) equipment { return withKubernetes(t, withEtcd(t, etcdtest.V35)) },
-	setUp:     instructions{"setup/kubespray.md", kubernetesSetUp},
+	setUp:     instructions{"setup/serve.md", kubernetesSetUp},
 	repair:    kubernetesRepair, repetitions: 2,
 	speed: &speedTrial{cert: kubesprayEtcdCerts + "/admin-h1.pem", key: kubesprayEtcdCerts + "/admin-h1-key.pem",
 		byHand: withSystemctl("etcd", "root", debianData)},
