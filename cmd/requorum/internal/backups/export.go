@@ -29,10 +29,10 @@ func NewExportCommand(env *wiring.Env) *cobra.Command {
 It contains all secrets of the cluster. A restore with etcdutl also brings back outdated locks and leader
 keys: --prepared leaves them out, and raises the revision as Kubernetes needs it.
 
-With --at and a revision, the file is a snapshot of exactly this revision if a backup or the running cluster
-contains it, otherwise the last backup before. Users, roles and leases are the latest ones: etcd has no
-history of them. --before KEY finds the revision before a mistake: the last one before KEY was changed or
-deleted.`,
+With --at and a revision, the file is a snapshot of exactly this revision if a store or the running cluster
+contains it, otherwise of the last stored state before it. Users, roles and leases are the latest ones: etcd
+has no history of them. --before KEY finds the revision before a mistake: the last one before KEY was changed
+or deleted.`,
 		Args: env.ClusterAndOptional,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			at, before := cmd.Flags().Changed("at"), cmd.Flags().Changed("before")
