@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -112,8 +113,22 @@ func (c *Cluster) planFiles(ctx context.Context, r FilesRequest) (*files.Plan, e
 		Restore: c.SpellRestoreAfter(r, "--replace-healthy", c.Settings.Name),
 		Command: c.Command() + " " + message.QuoteCommand(again...),
 		Kubeadm: sync.OnceValues(func() (*kube.KubeadmConfig, error) {
-			return files.ReadKubeadm(ctx, finder, point, stored)
+			kubeadm, err := files.ReadKubeadm(ctx, finder, point, stored)
+			if kubeadm != nil {
+				kubeadm.PlaceOn(c.listNodes())
+			}
+			return kubeadm, err
 		})}.Plan(ctx)
+}
+
+// listNodes returns the machines of the members, as kubeadm names them.
+func (c *Cluster) listNodes() (nodes []kube.Machine) {
+	for _, m := range c.Settings.Members {
+		if peer, err := url.Parse(string(m.PeerURL)); err == nil {
+			nodes = append(nodes, kube.Machine{Name: m.Name, Address: peer.Hostname()})
+		}
+	}
+	return nodes
 }
 
 // mindRestore returns the backup whose files are written by default. The backups after a restore on new machines have

@@ -63,6 +63,9 @@ func (b *Rebuild) prepare(ctx context.Context) (isDone bool, err error) {
 		return false, b.beginOrdinary(ctx)
 	}
 
+	if err := b.findEndpoint(ctx, plan); err != nil {
+		return false, err
+	}
 	needed := RebuildAnswers{Fenced: b.note.OldMembers, GivenUp: plan.GivenUp}
 	b.showPlan(ctx, plan, facts)
 	if r.Plan {

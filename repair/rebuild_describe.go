@@ -33,10 +33,14 @@ func (b *Rebuild) describeTask(plan RebuildPlan, facts RebuildFacts) error {
 	case AllowLogin:
 		what = "no login on the machine of " + subjects
 		choices = append(choices, message.After("start the new machines, and log in on each once with ssh"))
-		if !b.isKubernetes() {
+		if !b.hasExternalControlPlane() {
+			place := "=ADDRESS"
+			if b.isStacked() {
+				place = "=NAME@ADDRESS"
+			}
 			var values []string
 			for _, name := range plan.Subjects {
-				values = append(values, name+"=ADDRESS")
+				values = append(values, name+place)
 			}
 			choices = append(choices, message.Repeat(message.Each("--successor", values...)...).
 				OnlyIf("the new machines have other addresses"))
@@ -91,6 +95,9 @@ func (b *Rebuild) showPlan(ctx context.Context, plan RebuildPlan, facts RebuildF
 	if len(facts.Stacked()) > 0 {
 		lines = append(lines, "let each kubelet renew its certificate")
 	}
+	if b.hasNewNodes() && len(findNewNames(b.note.Successors)) > 0 {
+		lines = append(lines, "give the new Nodes the role of the old ones, and delete these with their pods")
+	}
 	if slices.ContainsFunc(facts.Machines, func(m Machine) bool { return m.HasUnit }) {
 		lines = append(lines, "enable etcd's unit")
 	}
@@ -102,6 +109,7 @@ func (b *Rebuild) showPlan(ctx context.Context, plan RebuildPlan, facts RebuildF
 	}
 
 	r.Console.Say("Cause:  %s.\nRepair: %s.", b.Cause.What, strings.Join(lines, "; "))
+	b.showEndpoint()
 
 	if b.note.HasNewCommands {
 		r.Console.Say("With the new names and addresses, etcd is started by:")

@@ -95,6 +95,9 @@ func (b *Rebuild) complete(ctx context.Context) (err error) {
 		if err := b.onMembers(ctx, hostapi.ActEnable, ""); err != nil {
 			return err
 		}
+		if err := b.replaceNodes(ctx); err != nil {
+			return err
+		}
 		if err := b.awaitInstaller(ctx); err != nil {
 			return err
 		}

@@ -25,7 +25,7 @@ func (b *Rebuild) findMachines(ctx context.Context) (facts RebuildFacts, err err
 		return facts, err
 	}
 	r.Cluster.Reporter().Say("Asking the machines of %s ...", r.Cluster.Settings.Name)
-	if facts, err = b.gather(ctx); err != nil || !facts.AreAllNew() || b.isKubernetes() {
+	if facts, err = b.gather(ctx); err != nil || !facts.AreAllNew() || b.hasExternalControlPlane() {
 		return facts, err
 	}
 
@@ -35,7 +35,7 @@ func (b *Rebuild) findMachines(ctx context.Context) (facts RebuildFacts, err err
 			facts, err = b.gather(ctx)
 		}
 	}
-	if err != nil || !facts.AreAllNew() {
+	if err != nil || !facts.AreAllNew() || b.isStacked() { // kubeadm installs etcd later
 		return facts, err
 	}
 
@@ -54,12 +54,6 @@ func (b *Rebuild) findMachines(ctx context.Context) (facts RebuildFacts, err err
 		return facts, err
 	}
 	return b.gather(ctx)
-}
-
-func (b *Rebuild) isKubernetes() bool {
-	cl := b.run.Cluster.Settings
-	return len(cl.ControlPlane) > 0 ||
-		slices.ContainsFunc(cl.Members, func(m config.Member) bool { return m.ServiceProperties().HasControlPlane })
 }
 
 // askForSuccessors asks where the machines are that cannot be reached. It returns values of --successor.
@@ -91,12 +85,14 @@ func (b *Rebuild) placeSuccessors(ctx context.Context, values []string) error {
 	var successors []setup.Successor
 	for _, value := range values {
 		s, err := setup.ParseSuccessor(value)
+		if err == nil && b.isStacked() {
+			err = checkNode(s)
+		}
 		switch {
 		case err != nil:
 			return message.Usage("--successor %s: %v", value, err)
-		case b.isKubernetes():
-			return message.Usage("--successor %s: the certificates and Nodes of Kubernetes need the old names and addresses",
-				value)
+		case b.hasExternalControlPlane():
+			return message.Usage("--successor %s: Kubernetes with an external etcd needs the old names and addresses", value)
 		case !slices.Contains(b.note.Successors, value):
 			successors = append(successors, s)
 			b.note.Successors = append(b.note.Successors, value)

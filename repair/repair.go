@@ -42,11 +42,15 @@ func (r *Run) Repair(ctx context.Context) (*Result, error) {
 		r.Cluster.SayAsking()
 	}
 	r.Cluster.AskAhead(ctx)
-	result, err := Loop{
+	loop := Loop{
 		Gone: r.Gone, Source: r.RestoreFrom, Plan: r.Plan, LacksHosts: r.Cluster.LacksHosts(),
 		Gather: r.gather, Show: r.Console.ShowRemedy, Ask: r.askWhether, CheckGone: r.Cluster.CheckGone, Apply: r.apply,
 		Wait: func(ctx context.Context) error { return timeout.Sleep(ctx, 2*time.Second) },
-	}.Run(ctx)
+	}
+	result, err := loop.Run(ctx)
+	if err == nil {
+		result, err = r.removeGoneNodes(ctx, loop, result)
+	}
 	if err != nil && !errors.As(err, new(RemedyError)) {
 		return nil, err
 	}

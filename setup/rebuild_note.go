@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/config"
+	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -33,6 +34,8 @@ type RebuildNote struct {
 
 	HasNewCommands  bool   `json:"new_commands,omitempty"`     // successors have changed the start commands
 	RestoredCluster string `json:"restored_cluster,omitempty"` // etcd's id after a restore by repair
+
+	Endpoint kube.Endpoint `json:"endpoint,omitzero"` // of a kubeadm control plane with successors
 }
 
 // newRebuildNote returns the note for the configuration in a manifest.

@@ -4,7 +4,7 @@
 #
 #   lab.sh possible                     fails with the reason if this machine cannot run a lab
 #   lab.sh up DIR KUBE NODE PROGRAM...  runs the lab until it is killed; it is ready when DIR/up exists
-#   DIR/lab.sh boot NAME                boots cp1 to cp3 (10.77.0.11 to 13) or worker1 to worker3 (10.77.0.21 to 23)
+#   DIR/lab.sh boot NAME                boots cp1 to cp7 (10.77.0.11 to 17) or worker1 to worker3 (10.77.0.21 to 23)
 #   DIR/lab.sh in NAME COMMAND...
 #   DIR/lab.sh off NAME                 cuts the power; the disk is DIR/NAME
 #   DIR/lab.sh down
@@ -125,7 +125,7 @@ connect() {
 	echo 1 >/proc/sys/net/ipv4/ip_forward # of this network namespace
 	rm -f /etc/hosts /etc/resolv.conf; : >/etc/resolv.conf
 	echo 127.0.0.1 localhost >/etc/hosts
-	for other in {cp,worker}{1,2,3}; do
+	for other in cp{1..7} worker{1..3}; do
 		n=$(number $other)
 		echo "10.77.0.$n $other" >>/etc/hosts
 		[ "$n" = "$1" ] || ip route add "10.244.$n.0/24" via "10.77.0.$n"

@@ -39,7 +39,7 @@ type lab struct {
 	workers []*node
 }
 
-// node is a machine: cp1 to cp3 at 10.77.0.11 to 13, or worker1 to worker3 at 10.77.0.21 to 23. Commands run as root in
+// node is a machine: cp1 to cp7 at 10.77.0.11 to 17, or worker1 to worker3 at 10.77.0.21 to 23. Commands run as root in
 // /root, and find kubeadm, kubectl, ctr, etcd, etcdutl and requorum. All nodes reach each other by SSH.
 type node struct {
 	lab  *lab

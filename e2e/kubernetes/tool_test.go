@@ -19,7 +19,7 @@ import (
 	"github.com/requorum/requorum/internal/kubeapi"
 )
 
-// toolVariable makes this test program a tool on a node. Its value is "services", "company" or the URL of an etcd.
+// toolVariable makes this test program a tool on a node. Its value is a case of runTool, or the URL of an etcd.
 const toolVariable = "REQUORUM_LAB_TOOL"
 
 // runTool ends with the lab.
@@ -31,6 +31,8 @@ func runTool(what string) {
 	case "company":
 		go serveRegistry()
 		serveIssuer()
+	case "balancer":
+		balance()
 	default:
 		keepRegistered(what)
 	}
@@ -51,6 +53,44 @@ func forwardToAPIServer() {
 		server := must(new(net.Dialer).DialContext(context.Background(), "tcp", "10.77.0.11:6443"))
 		go func() { _, _ = io.Copy(server, pod); _ = server.Close() }()
 		go func() { _, _ = io.Copy(pod, server); _ = pod.Close() }()
+	}
+}
+
+// balance is a load balancer for the API servers of cp1 to cp7.
+func balance() {
+	listener := must(new(net.ListenConfig).Listen(context.Background(), "tcp", outside+":6443"))
+	for {
+		go forwardToOldest(must(listener.Accept()))
+	}
+}
+
+// forwardToOldest connects a client with the first API server that listens, for as long as that one does.
+func forwardToOldest(client net.Conn) {
+	defer client.Close()
+	dialer := net.Dialer{Timeout: 300 * time.Millisecond}
+	for n := 11; n <= 17; n++ {
+		address := fmt.Sprintf("10.77.0.%d:6443", n)
+		server, err := dialer.DialContext(context.Background(), "tcp", address)
+		if err != nil {
+			continue
+		}
+		defer server.Close()
+		ended := make(chan struct{}, 2)
+		go func() { _, _ = io.Copy(server, client); ended <- struct{}{} }()
+		go func() { _, _ = io.Copy(client, server); ended <- struct{}{} }()
+
+		for dialer.Timeout = 3 * time.Second; ; {
+			select {
+			case <-ended:
+				return
+			case <-time.After(5 * time.Second):
+			}
+			probe, err := dialer.DialContext(context.Background(), "tcp", address)
+			if err != nil {
+				return
+			}
+			_ = probe.Close()
+		}
 	}
 }
 

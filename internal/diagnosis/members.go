@@ -115,6 +115,15 @@ func (c *cluster) replaceHealthy(name string) Remedy {
 	return remedy
 }
 
+// offerNodeRemoval returns the command that makes room for kubeadm join, if the cluster can be that of kubeadm.
+func (c *cluster) offerNodeRemoval(names []string) []message.Choice {
+	if !c.Kubernetes {
+		return nil
+	}
+	return []message.Choice{c.run("repair").With(message.Each("--gone", names...)...).
+		OnlyIf("kubeadm runs its etcd, and the machine is lost for good").Noting("removes the member and the Node")}
+}
+
 // explain returns why one member is no part of a cluster that serves.
 func (c *cluster) explain(v voter) Cause {
 	replace := c.replace(v.Name)
@@ -127,7 +136,8 @@ func (c *cluster) explain(v voter) Cause {
 			Otherwise: []message.Choice{c.run("check").After("correct endpoints in the configuration")}}
 	case slices.Contains(c.Gone, v.Name):
 		return Cause{Kind: Gone, What: "the machine of " + v.Name + " is gone",
-			Otherwise: c.byHand("install etcd on new machines, leave it stopped, and list them in members")}
+			Otherwise: append(c.offerNodeRemoval(c.Gone),
+				c.byHand("install etcd on new machines, leave it stopped, and list them in members")...)}
 	case c.Hosts.Access != HostsAsked:
 		return Cause{Kind: Unknown, What: v.Name + " does not serve, and its disk was not read", Otherwise: c.readDisks()}
 	case v.Unconfigured:
@@ -135,7 +145,8 @@ func (c *cluster) explain(v voter) Cause {
 			Otherwise: []message.Choice{c.run("config update")}}
 	case c.isUnreachable(v.Member):
 		return Cause{Kind: Unreachable, What: "the machine of " + v.Name + " does not answer",
-			Otherwise: c.byHand("bring it back, or put a new machine into the configuration")}
+			Otherwise: append(c.byHand("bring it back, or put a new machine into the configuration"),
+				c.offerNodeRemoval(append(slices.Clone(c.Gone), v.Name))...)}
 	case v.standing == unseen && !v.Unlisted:
 		return Cause{Kind: Unknown, What: c.describeUnknown(v),
 			Otherwise: c.byHand("before you start it, let requorum read its disk and those of the others")}

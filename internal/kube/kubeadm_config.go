@@ -27,6 +27,15 @@ const (
 	manifestCheck = "FileAvailable--etc-kubernetes-manifests-"
 )
 
+// PrintJoinScript prints the command with which a new machine joins the control plane. Without the stored
+// configuration, kubeadm would assume the default paths, and ask the internet for a version.
+const PrintJoinScript = `kubectl -n kube-system get cm kubeadm-config -o jsonpath={.data.ClusterConfiguration} >c.yml
+key=$(kubeadm init phase upload-certs --upload-certs --config c.yml | tail -1)
+kubeadm token create --print-join-command --certificate-key "$key"`
+
+// KubeadmConfigKey is the key of kubeadm's configuration in etcd, below the prefix.
+const KubeadmConfigKey = systemConfigMaps + "kubeadm-config"
+
 // The files of a kubelet that kubeadm has set up.
 const (
 	KubeletSettings    = "/var/lib/kubelet/config.yaml" // written last
@@ -37,7 +46,9 @@ const (
 // A KubeadmConfig is the configuration that kubeadm has stored in a cluster whose etcd it runs.
 type KubeadmConfig struct {
 	Prefix, CertificatesDir, DataDir string
+	Endpoint                         Endpoint // see [KubeadmConfig.PlaceOn]
 
+	machines         []Machine // of the stored control plane
 	cluster, kubelet map[string]any
 	etcd             map[string]any // etcd.local in cluster
 	apiServer        func(node string) (endpoint string)
@@ -48,7 +59,7 @@ func (s *State) Config(keys Keys) (*KubeadmConfig, error) {
 	c := &KubeadmConfig{Prefix: s.prefix, apiServer: func(node string) string { return s.findEndpoint(keys, node) }}
 	err := errors.Join(yaml.Unmarshal([]byte(s.setting(keys, "kubeadm-config", "ClusterConfiguration")), &c.cluster),
 		yaml.Unmarshal([]byte(s.setting(keys, "kubelet-config", "kubelet")), &c.kubelet))
-	if _, exists := s.system[systemConfigMaps+"kubeadm-config"]; exists && c.cluster == nil && err == nil {
+	if _, exists := s.system[KubeadmConfigKey]; exists && c.cluster == nil && err == nil {
 		err = errors.New("it is empty, or the stored keys do not decrypt it")
 	}
 	if err != nil {
@@ -62,7 +73,7 @@ func (s *State) Config(keys Keys) (*KubeadmConfig, error) {
 	certificates, _ := c.cluster["certificatesDir"].(string)
 	data, _ := local["dataDir"].(string)
 	c.CertificatesDir, c.DataDir = cmp.Or(certificates, "/etc/kubernetes/pki"), cmp.Or(data, "/var/lib/etcd")
-	c.etcd = local
+	c.etcd, c.machines = local, s.listMachines(keys)
 	forbidEmptyStart(local, c.cluster["apiVersion"])
 	return c, nil
 }
@@ -75,7 +86,7 @@ func (s *State) findEndpoint(keys Keys, node string) string {
 			continue
 		}
 		meta, _ := ReadMetadata(s.object(keys, name)) // empty on error
-		if endpoint := meta.Annotations["kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint"]; endpoint != "" {
+		if endpoint := meta.Annotations[apiServerAnnotation]; endpoint != "" {
 			return endpoint
 		}
 	}

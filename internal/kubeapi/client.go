@@ -25,14 +25,15 @@ import (
 // ErrNoLogin means that there is neither a kubeconfig nor the token of a pod.
 var ErrNoLogin = errors.New("no kubeconfig names an API server: give --kubeconfig, or set KUBECONFIG")
 
-// A Login is kubectl's --kubeconfig and --context. Empty values have kubectl's defaults.
-type Login struct{ Kubeconfig, Context string }
+// A Login is kubectl's --kubeconfig, --context and --server. Empty values have kubectl's defaults.
+type Login struct{ Kubeconfig, Context, Server string }
 
 func (l Login) load() clientcmd.ClientConfig {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath, rules.MigrationRules, rules.WarnIfAllMissing = l.Kubeconfig, nil, false
-	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules,
-		&clientcmd.ConfigOverrides{CurrentContext: l.Context})
+	overrides := &clientcmd.ConfigOverrides{CurrentContext: l.Context}
+	overrides.ClusterInfo.Server = l.Server
+	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides)
 }
 
 // Namespace returns the namespace of the context. It needs no kubeconfig, unless the login names one.

@@ -55,6 +55,8 @@ type Plan struct {
 	Kept []string `json:"kept,omitempty"`
 	// StartOver has the steps to a control plane that works, if the files replace the CA of its certificates.
 	StartOver string `json:"-"`
+	// Endpoint is that of the control plane, if there are NewMachines.
+	Endpoint kube.Endpoint `json:"-"`
 
 	run string
 }
@@ -198,7 +200,7 @@ func (p *Plan) addKubeadm(ctx context.Context, m hostapi.Placed, r Request) erro
 	if err != nil {
 		return err
 	}
-	p.NewMachines = append(p.NewMachines, m.Name)
+	p.NewMachines, p.Endpoint = append(p.NewMachines, m.Name), c.Endpoint
 	return p.add(ctx, m, kube.KubeadmConfigPath, text)
 }
 
@@ -250,7 +252,18 @@ func (p *Plan) Text() string {
 	for _, path := range p.Missing {
 		message.SafeLinef(&b, "warning: %s is not in this backup; --at chooses another one", path)
 	}
+	if p.Endpoint.New != "" {
+		b.WriteString(DescribeMove(p.Endpoint) + "\n")
+	}
 	return b.String()
+}
+
+// DescribeMove returns what workers and kubeconfigs need if the endpoint of their control plane moves.
+func DescribeMove(e kube.Endpoint) string {
+	return fmt.Sprintf("warning: the control plane has no stable controlPlaneEndpoint, and moves from %s to %s.\n"+
+		"  Each worker needs \"server: https://%[2]s\" in %s, and a restart of its kubelet.\n"+
+		"  Each kubeconfig needs the same line, and so does a network plugin that names the API server.",
+		message.SafeLine(e.Stored), message.SafeLine(e.New), kube.KubeletKubeconfig)
 }
 
 // Apply writes the files, and counts them in Written.

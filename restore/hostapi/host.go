@@ -126,6 +126,8 @@ type ApplyRequest struct {
 	MayKill bool `json:"may_kill,omitempty"`
 	// File, in the place of an action, is written. That needs no lock.
 	File *kube.File `json:"file,omitempty"`
+	// Nodes, in the place of an action, is applied to the Kubernetes on the member's machine. That needs no lock.
+	Nodes *NodeChange `json:"nodes,omitempty"`
 }
 
 // An Owner is the process that works on a run. Token distinguishes two processes that work on the same run: after a

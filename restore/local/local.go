@@ -96,6 +96,9 @@ func (h *Host) Apply(ctx context.Context, req hostapi.ApplyRequest) error {
 	if req.File != nil {
 		return kube.WriteFile(req.File.Path, req.File.Data, req.Run)
 	}
+	if req.Nodes != nil {
+		return changeNodes(ctx, req.Member, *req.Nodes)
+	}
 	switch req.Action {
 	case hostapi.ActInstall:
 		return install(ctx, req.Member)
