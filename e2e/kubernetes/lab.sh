@@ -114,7 +114,7 @@ mount_disk() {
 	mount -t tmpfs -o mode=755 tmpfs /run
 	cover_sysctls
 	mount --make-rshared /
-	ln -sf /mnt/bin/requorum /mnt/kube/bin/kube{adm,ctl} /usr/local/bin # for commands through SSH
+	ln -sf /mnt/bin/requorum /mnt/kube/bin/kube{adm,ctl,let} /usr/local/bin # for commands through SSH
 	[ -e machine-id ] || tr -d - </proc/sys/kernel/random/uuid >machine-id
 	cp --remove-destination machine-id /etc
 }
