@@ -91,14 +91,14 @@ func (fl *fleet) checkSizes(o *observation, size int64) (checks []message.Findin
 	return checks
 }
 
-// checkUnconfigured warns of members of the old cluster that the new one will not have.
+// checkUnconfigured warns of members of the old cluster that the new one will not have, unless they are fenced.
 func (fl *fleet) checkUnconfigured(ctx context.Context, o *observation) (checks []message.Finding) {
 	if o.last == nil {
 		return nil
 	}
 	for _, m := range o.last.members {
 		hasMoved := fl.findOldAddress(ctx, m.Name, o.states[m.Name]) == strings.Join(m.PeerURLs, ",") // with its disk
-		if fl.configuredAs(ctx, m) == nil && !hasMoved {
+		if fl.configuredAs(ctx, m) == nil && !hasMoved && !slices.Contains(fl.answers.Fenced, m.Name) {
 			checks = append(checks, message.Finding{Name: hostapi.ServiceCheck, Subject: m.Name, Severity: message.Warning,
 				What: o.last.from +
 					" lists this member at an address that is not configured: its disk is not read, and it is not rebuilt there"})

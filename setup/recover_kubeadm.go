@@ -51,10 +51,11 @@ func (r recovery) recoverKubernetes(ctx context.Context, m catalog.Manifest, top
 	switch {
 	case c != nil:
 		addKubeadm(top, keys, c, m)
-		r.note("it had no members, and is changed for a machine of the control plane: with kubeadm's members and " +
-			"tls, without serve and election")
+		r.note("the stored configuration has no members, and is adapted to a machine of the control plane: with " +
+			"kubeadm's members and tls, without serve and election")
 	case err != nil || len(backups) == 0 && h.SnapsErr != nil:
-		r.note("warning: it has no members, and the backup cannot supply them: %v", cmp.Or(err, h.SnapsErr))
+		r.note("warning: the stored configuration has no members, and the backup cannot supply them: %v",
+			cmp.Or(err, h.SnapsErr))
 	}
 }
 

@@ -106,6 +106,13 @@ func (c *cloud) awaitCapture(t *testing.T) {
 	})
 }
 
+// awaitBackupWith waits until the chart has noticed a new member, and has taken a backup that lists it.
+func (c *cloud) awaitBackupWith(t *testing.T, member *node) {
+	t.Helper()
+	c.desk.await(t, withBucketLogin+"requorum show etcd --identity-file "+keyInSafe+cloudStore+" -o json | "+
+		`jq -e '[.. | .members? // empty | .[] | select(.learner | not) | .name] | index("`+member.name+`")'`)
+}
+
 // checkNodes checks that Kubernetes has only the present machines, and that these have the role and the taint.
 func (c *cloud) checkNodes(t *testing.T) {
 	t.Helper()
@@ -135,8 +142,6 @@ func TestNodesAreReplaced(t *testing.T) {
 		repair := func(flags string) command.Result { return n.run(t, "bash", "-ec", gone+flags) }
 		if i == 0 {
 			repair(" --yes").Exits(t, command.ExitRefused)
-		} else {
-			n.sh(t, inCloudService+"backup") // which has the present members, for the configuration of this machine
 		}
 
 		lost.destroy(t)
@@ -155,6 +160,7 @@ func TestNodesAreReplaced(t *testing.T) {
 		t.Log(removed)
 		c.checkNodes(t)
 		n.sh(t, withBucketLogin+"requorum repair --yes -o json | jq -e '.steps == [] and (.members | length) == 2'")
+		n.await(t, withBucketLogin+"requorum check")
 
 		var script []string
 		for _, begin := range []string{"kubectl -n", "key=", "kubeadm token"} {
@@ -163,6 +169,7 @@ func TestNodesAreReplaced(t *testing.T) {
 		added := c.bootNext(t)
 		added.sh(t, n.sh(t, strings.Join(script, "\n"))+unchecked)
 		c.cp = append(c.cp, added)
+		c.awaitBackupWith(t, added)
 		if i == 0 {
 			n.sh(t, withBucketLogin+findCommand(t, strings.ReplaceAll(removed.Stdout, "here: ", "\n"), "requorum .*update")+
 				"; grep "+added.name+" requorum.yaml")
