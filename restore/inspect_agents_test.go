@@ -19,11 +19,12 @@ type hourlyBackups struct {
 	listErr error
 }
 
-func (h hourlyBackups) Snapshots(context.Context) (all []catalog.Snapshot, _ error) {
+func (h hourlyBackups) BeginSnapshots(context.Context) (func() ([]catalog.Snapshot, error), error) {
+	var all []catalog.Snapshot
 	for age := h.hours - 1; age >= 0; age-- {
 		all = append(all, catalog.Snapshot{ID: fmt.Sprint(age), Time: time.Unix(int64(-age*3600), 0)})
 	}
-	return all, h.listErr
+	return func() ([]catalog.Snapshot, error) { return all, h.listErr }, h.listErr
 }
 
 func (hourlyBackups) Manifest(context.Context, catalog.Snapshot) (m catalog.Manifest, _ error) {
@@ -48,7 +49,8 @@ func TestRecentFacts(t *testing.T) {
 	} {
 		r := restorationOf(&Options{Repository: test.backups})
 		h := &history.History{Backups: test.backups}
-		h.Snaps, h.SnapsErr = test.backups.Snapshots(t.Context())
+		list, _ := test.backups.BeginSnapshots(t.Context())
+		h.Snaps, h.SnapsErr = list()
 		facts, complete := r.archive.readRecentFacts(t.Context(), h)
 		var ages []string
 		for _, f := range facts {

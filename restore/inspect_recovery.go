@@ -255,7 +255,7 @@ func (dr *diskReader) salvage(ctx context.Context, src *databaseSource, s histor
 		Damaged: dst, ClusterID: s.Log.ClusterID, Backups: backups, AcceptUnproven: src.isNamed,
 		IsMissing: s.Log.DBMissing, IsForeign: errors.Is(damage, dbfile.ErrForeign),
 		Log: dbfile.LongLog{File: log, Writer: writerOf(ctx, m, s), Replay: dr.Replay,
-			PartSize: history.SalvagePartSize},
+			PartSize: dbfile.ReplayPartSize},
 	}
 	if err := remains.Log.Continues(s.Log.Index); err != nil { // it has lost entries since it was inspected
 		return result, err

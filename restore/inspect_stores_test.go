@@ -135,7 +135,10 @@ type withBackups struct {
 
 func (withBackups) Changes() *archive.Archive { return &archive.Archive{} }
 
-func (r withBackups) Snapshots(context.Context) ([]catalog.Snapshot, error) { return r.snaps, nil }
+func (r withBackups) BeginSnapshots(context.Context) (func() ([]catalog.Snapshot, error), error) {
+	return func() ([]catalog.Snapshot, error) { return r.snaps, nil }, nil
+}
+
 func (withBackups) Lines(context.Context) ([]catalog.Line, error) {
 	return []catalog.Line{{Line: "imported", Source: catalog.LineImport}}, nil
 }

@@ -34,8 +34,9 @@ func (s seeder) Keyless(func(prefix string) iter.Seq[*mvccpb.KeyValue]) string {
 // silentStore is a repository of which one store does not answer.
 type silentStore struct{ restore.Repository }
 
-func (silentStore) Snapshots(context.Context) ([]catalog.Snapshot, error) {
-	return nil, errors.New("store main does not answer")
+func (silentStore) BeginSnapshots(context.Context) (func() ([]catalog.Snapshot, error), error) {
+	err := errors.New("store main does not answer")
+	return func() ([]catalog.Snapshot, error) { return nil, err }, err
 }
 
 // A new, empty cluster is refused while anything of the old one can be read, or may exist. Else it has what its agents

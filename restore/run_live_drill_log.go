@@ -121,7 +121,7 @@ func (x *execution) applyLog(ctx context.Context, d history.Disk, dst *os.File) 
 		file); err != nil {
 		return "", err
 	}
-	log := dbfile.LongLog{File: file, Writer: writerOf(ctx, m, d), Replay: x.Replay, PartSize: history.SalvagePartSize}
+	log := dbfile.LongLog{File: file, Writer: writerOf(ctx, m, d), Replay: x.Replay, PartSize: dbfile.ReplayPartSize}
 	path := filepath.Join(dir, "db")
 	if err := x.fetched.copyTo(ctx, path); err != nil {
 		return "", err

@@ -19,9 +19,12 @@ import (
 
 // Backups are the stores of a cluster. *repository.Repository implements it, and documents the methods.
 type Backups interface {
-	BackupClusters
+	Manifests
 	Fetcher
 	Stores() []string
+	BeginSnapshots(ctx context.Context) (result func() ([]catalog.Snapshot, error), unlisted error)
+	Lines(ctx context.Context) ([]catalog.Line, error)
+	LostBackup(ctx context.Context, lines []catalog.Line, snaps []catalog.Snapshot, listed repository.RecordList) string
 	Holds(ctx context.Context) ([]catalog.Hold, error)
 	Marks(ctx context.Context) (catalog.Marks, error)
 	ListRecords(ctx context.Context, since time.Time) repository.RecordList
@@ -77,7 +80,7 @@ func (h *History) load(ctx context.Context, first ...func() error) *History {
 	finish := func() ([]catalog.Snapshot, error) { return nil, nil }
 	runInOrder(ctx, append(first, func() (err error) {
 		_, _ = finish() // of an earlier listing, which this one replaces
-		finish, err = beginSnapshots(ctx, h.Backups)
+		finish, err = h.Backups.BeginSnapshots(ctx)
 		return err
 	}, func() error {
 		h.Lines, h.LinesErr = h.Backups.Lines(ctx)
@@ -91,15 +94,6 @@ func (h *History) markSnaps() *History {
 	catalog.Mark(h.Snaps, h.Lines)
 	h.Marks.Apply(h.Snaps)
 	return h
-}
-
-// beginSnapshots is [repository.Repository.BeginSnapshots] for any backups.
-func beginSnapshots(ctx context.Context, backups Backups) (result func() ([]catalog.Snapshot, error), unlisted error) {
-	if repo, ok := backups.(*repository.Repository); ok {
-		return repo.BeginSnapshots(ctx)
-	}
-	snaps, err := backups.Snapshots(ctx)
-	return func() ([]catalog.Snapshot, error) { return snaps, err }, err
 }
 
 // runInOrder runs each step after the one before it. If a step takes half of the time until the deadline of ctx, the
@@ -138,7 +132,8 @@ func (h *History) ReloadBackups(ctx context.Context) *History {
 	}
 
 	next.memo = new(memo)
-	next.Snaps, next.SnapsErr = h.Backups.Snapshots(ctx)
+	finish, _ := h.Backups.BeginSnapshots(ctx) // finish returns the error, too
+	next.Snaps, next.SnapsErr = finish()
 	isSame := func(a, b catalog.Snapshot) bool { return a.Prefix == b.Prefix }
 	if !slices.EqualFunc(h.Snaps, next.Snaps, isSame) {
 		next.Lines, next.LinesErr = h.Backups.Lines(ctx)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/storage/catalog"
-	"github.com/requorum/requorum/storage/repository"
 )
 
 // lookupTimeout bounds the look-up of one host name.
@@ -67,16 +66,6 @@ func ClusterOfBackup(m catalog.Manifest) Cluster {
 		c.Members = append(c.Members, Member{ID: one.ID, Name: one.Name, PeerURLs: one.PeerURLs})
 	}
 	return c
-}
-
-// BackupClusters are the stored ones. *repository.Repository is one.
-type BackupClusters interface {
-	// Snapshots and Lines return what the stores that answer have, with an error for the others.
-	Snapshots(ctx context.Context) ([]catalog.Snapshot, error)
-	Lines(ctx context.Context) ([]catalog.Line, error)
-	// LostBackup returns the last backup if only a record names it, or "".
-	LostBackup(ctx context.Context, lines []catalog.Line, snaps []catalog.Snapshot, listed repository.RecordList) string
-	Manifests
 }
 
 // CurrentCluster returns the cluster that the newest good backup of the current line was taken from; nothing if it is

@@ -110,12 +110,13 @@ func (w *identityWorld) CountKeysAt(_ context.Context, _ string, revision int64)
 	return w.keysAtBackup, nil
 }
 
-func (w *identityWorld) Snapshots(context.Context) (snaps []catalog.Snapshot, _ error) {
+func (w *identityWorld) BeginSnapshots(context.Context) (func() ([]catalog.Snapshot, error), error) {
+	var snaps []catalog.Snapshot
 	for _, m := range w.backups {
 		snaps = append(snaps, catalog.Snapshot{ID: m.ID, Line: m.Line, Time: m.Time, Revision: m.Revision,
 			Stores: []string{"main"}})
 	}
-	return snaps, nil
+	return func() ([]catalog.Snapshot, error) { return snaps, nil }, nil
 }
 
 func (w *identityWorld) Manifest(_ context.Context, s catalog.Snapshot) (catalog.Manifest, error) {
@@ -131,7 +132,8 @@ func (all identityEvents) compare(t *testing.T) (Continuity, *identityWorld) {
 		event(w)
 	}
 
-	snaps, _ := w.Snapshots(t.Context())
+	list, _ := w.BeginSnapshots(t.Context())
+	snaps, _ := list()
 	h := &History{Backups: w, Lines: w.lines, Snaps: snaps}
 	c := comparison{History: *h, Running: Running{w, w.members, w.fall}, now: hour(12)}
 	return c.run(t.Context(), snaps[len(snaps)-1]), w

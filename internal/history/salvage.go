@@ -21,9 +21,6 @@ import (
 // with the same flags repeats them. The proof is that the readable rows of the damaged file appear again. A file
 // from elsewhere proves nothing about the log. Then the log itself must have written the backup.
 
-// SalvagePartSize is the [dbfile.LongLog.PartSize] that balances memory and the number of starts of a server.
-const SalvagePartSize = dbfile.ReplayPartSize
-
 const (
 	maxManifests = 50
 	maxBackups   = 3 // that are fetched

@@ -36,6 +36,12 @@ func isListed(ctx context.Context, s storage.Store, prefix, after, key string) (
 	return false, nil
 }
 
+// provesMissing reports whether a store has answered a read with "no such object". If the read was also denied, that
+// answer comes from a listing, which can hide the object.
+func provesMissing(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) && !errors.Is(err, storage.ErrDenied)
+}
+
 // refuseHiddenObject returns an error if an object that is not listed can be read. Without the right to read, the error
 // is storage.ErrDenied.
 func refuseHiddenObject(ctx context.Context, s storage.Store, key string) error {
@@ -43,7 +49,7 @@ func refuseHiddenObject(ctx context.Context, s storage.Store, key string) error 
 	switch {
 	case err == nil, errors.Is(err, errNotSmall):
 		return unlisted(key)
-	case errors.Is(err, fs.ErrNotExist) && !errors.Is(err, storage.ErrDenied): // with both, only a listing says so
+	case provesMissing(err):
 		return nil
 	}
 	return err

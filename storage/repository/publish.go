@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
@@ -34,7 +33,7 @@ func isGone(ctx context.Context, s storage.Store, key string) bool {
 	if err == nil {
 		_ = body.Close() // nothing was read
 	}
-	return errors.Is(err, fs.ErrNotExist) && !errors.Is(err, storage.ErrDenied) // with both, only a listing says so
+	return provesMissing(err)
 }
 
 // objectsOf returns the objects that a manifest names.
