@@ -19,17 +19,14 @@ import (
 	"github.com/requorum/requorum/internal/etcd"
 )
 
-// Keys are read in pages of about pageBytes. The size of each page determines the number of keys in the next one.
-const (
-	pageBytes = 8 << 20
-	firstPage = 64 // keys
-	maxPage   = 10_000
-)
+// keysPerRequest is the most keys that a drill asks its own servers for at once.
+const keysPerRequest = 2000
 
 // client is a client of a cluster in a drill. Clients with the same seed return equal sums for equal values.
 type client struct {
 	*clientv3.Client
-	seed maphash.Seed
+	options etcd.Options
+	seed    maphash.Seed
 }
 
 var _ Etcd = client{}
@@ -55,7 +52,7 @@ func dial(ctx context.Context, o etcd.Options, seed maphash.Seed) (client, error
 	if err != nil {
 		return client{}, fmt.Errorf("connect to %s: %w", strings.Join(o.Endpoints, ", "), err)
 	}
-	return client{c, seed}, nil
+	return client{c, o, seed}, nil
 }
 
 // Register implements [drills.Registrar].
@@ -101,38 +98,34 @@ func (c client) Revoke(ctx context.Context, lease int64) error {
 // Keys implements [drills.Contents].
 func (c client) Keys(ctx context.Context, revision int64) iter.Seq2[Key, error] {
 	return func(yield func(Key, error) bool) {
-		limit := int64(firstPage)
-		for from := "\x00"; ; {
-			page, err := c.page(ctx, from, revision, limit)
+		fail := func(err error) { yield(Key{}, fmt.Errorf("keys at revision %d: %w", revision, err)) }
+		o := c.options
+		o.DialTimeout = callTimeout
+		scanner, err := etcd.Dial(o)
+		if err != nil {
+			fail(err)
+			return
+		}
+		defer scanner.Close()
+		_, all, err := scanner.ScanWith(ctx, "", "", etcd.ScanOptions{Revision: revision, MaxKeys: keysPerRequest})
+		if err != nil {
+			fail(err)
+			return
+		}
+		for kv, err := range all {
 			if err != nil {
-				yield(Key{}, fmt.Errorf("keys from %q at revision %d: %w", from, revision, err))
+				fail(err)
 				return
 			}
-			bytes := int64(1)
-			for _, kv := range page.Kvs {
-				bytes += int64(len(kv.Key) + len(kv.Value))
-				key := Key{
-					Name: string(kv.Key), Create: kv.CreateRevision, Mod: kv.ModRevision, Version: kv.Version,
-					Leased: kv.Lease, Sum: maphash.Bytes(c.seed, kv.Value),
-				}
-				if !yield(key, nil) {
-					return
-				}
+			key := Key{
+				Name: string(kv.Key), Create: kv.CreateRevision, Mod: kv.ModRevision, Version: kv.Version,
+				Leased: kv.Lease, Sum: maphash.Bytes(c.seed, kv.Value),
 			}
-			limit = min(max(limit*pageBytes/bytes, 1), 2*limit, maxPage)
-			if !page.More || len(page.Kvs) == 0 {
+			if !yield(key, nil) {
 				return
 			}
-			from = string(page.Kvs[len(page.Kvs)-1].Key) + "\x00"
 		}
 	}
-}
-
-// page returns keys with their values, because etcd omits the lease if only keys are requested.
-func (c client) page(ctx context.Context, from string, revision, limit int64) (*clientv3.GetResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	return c.Get(ctx, from, clientv3.WithFromKey(), clientv3.WithLimit(limit), clientv3.WithRev(revision))
 }
 
 // Leases implements [drills.Contents].

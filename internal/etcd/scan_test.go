@@ -55,6 +55,22 @@ func TestScanYieldsEveryKey(t *testing.T) {
 			t.Errorf("%q: got %d keys, want %d", r, len(got), len(want))
 		}
 	}
+
+	before := etcdtest.Put(t, admin, "/b", "")
+	etcdtest.Put(t, admin, "\xff\xff\xff\xff", "")
+	revision, found, err := c.ScanWith(t.Context(), "", "", etcd.ScanOptions{Revision: before, MaxKeys: 1000})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := 0
+	for _, err := range found {
+		if n++; err != nil {
+			t.Fatal(err)
+		}
+	}
+	if revision != before || n != len(rows) {
+		t.Errorf("got %d keys at revision %d, want %d at %d", n, revision, len(rows), before)
+	}
 }
 
 // rangeServer serves keys from memory, and records what the requests cost.
@@ -65,6 +81,7 @@ type rangeServer struct {
 
 	mu             sync.Mutex
 	linearizable   int // requests
+	counted        int // keys in all requested ranges
 	largest, total int // bytes of values in one response, and in all responses
 }
 
@@ -94,12 +111,13 @@ func (s *rangeServer) Range(_ context.Context, r *pb.RangeRequest) (*pb.RangeRes
 			page.Kvs, size = append(page.Kvs, kv), size+len(kv.Value)
 		}
 	}
+	s.counted += int(page.Count)
 	s.largest, s.total = max(s.largest, size), s.total+size
 	return page, nil
 }
 
 // scan starts the server, scans all keys, and stops the server.
-func (s *rangeServer) scan(t *testing.T) {
+func (s *rangeServer) scan(t *testing.T, o etcd.ScanOptions) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -116,7 +134,7 @@ func (s *rangeServer) scan(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	_, found, err := c.Scan(t.Context(), "", "")
+	_, found, err := c.ScanWith(t.Context(), "", "", o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,6 +150,23 @@ func (s *rangeServer) scan(t *testing.T) {
 	}
 }
 
+// etcd counts the keys of each requested range. With ranges up to the last key, its work would be quadratic.
+func TestScanNarrowsRanges(t *testing.T) {
+	const keys = 25_600
+	for _, prefix := range []string{"", "/a/long/prefix/that/all/keys/share/"} {
+		for _, maxKeys := range []int64{0, 500} {
+			var s rangeServer
+			for i := range keys {
+				s.keys = append(s.keys, &mvccpb.KeyValue{Key: append([]byte(prefix), byte(i/100), byte(i%100))})
+			}
+			s.scan(t, etcd.ScanOptions{MaxKeys: maxKeys})
+			if times := s.counted / keys; times > 20 {
+				t.Errorf("prefix %q, MaxKeys %d: the server has counted each key %d times", prefix, maxKeys, times)
+			}
+		}
+	}
+}
+
 // Small values do not show that large ones follow. The server must neither build one huge response, nor many that the
 // client rejects.
 func TestScanBoundsResponses(t *testing.T) {
@@ -139,7 +174,7 @@ func TestScanBoundsResponses(t *testing.T) {
 		var s rangeServer
 		s.add(small, 10)
 		s.add(100, 1<<20)
-		s.scan(t)
+		s.scan(t, etcd.ScanOptions{})
 		largest, rejected := s.largest>>20, s.total>>20-100
 		t.Logf("after %d small keys: largest response %d MiB, rejected %d MiB", small, largest, rejected)
 		if largest > 64 || rejected > 100 {
@@ -151,7 +186,7 @@ func TestScanBoundsResponses(t *testing.T) {
 func TestScanAsksTheQuorumOnce(t *testing.T) {
 	var s rangeServer
 	s.add(200, 10)
-	if s.scan(t); s.linearizable != 1 {
+	if s.scan(t, etcd.ScanOptions{}); s.linearizable != 1 {
 		t.Errorf("got %d linearizable requests, want only the first", s.linearizable)
 	}
 }
@@ -160,5 +195,5 @@ func TestScanAsksTheQuorumOnce(t *testing.T) {
 func TestScanWaitsForLaggingMember(t *testing.T) {
 	s := rangeServer{lags: true}
 	s.add(200, 10)
-	s.scan(t)
+	s.scan(t, etcd.ScanOptions{})
 }
