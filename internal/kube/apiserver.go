@@ -79,12 +79,12 @@ func readCommand(pod []byte) (argv []string) {
 		return argv
 	}
 	spec, _ := ParseMessage(content, envelopeObject, podSpec)
-	for _, container := range spec {
+	for container := range spec.fields() {
 		if container.id != specContainers {
 			continue
 		}
-		fields, _ := ParseMessage(container.Bytes)
-		for _, f := range fields {
+		parsed, _ := ParseMessage(container.Bytes)
+		for f := range parsed.fields() {
 			if f.id == containerCommand || f.id == containerArgs {
 				argv = append(argv, string(f.Bytes))
 			}

@@ -2,13 +2,13 @@ package kube
 
 import (
 	"fmt"
-	"slices"
+	"iter"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// A Message is the fields of a protobuf message, in their order.
-type Message []Field
+// A Message is a protobuf message that [ParseMessage] has checked. Reading it allocates nothing.
+type Message []byte
 
 // A Field has a number or bytes.
 type Field struct {
@@ -20,56 +20,71 @@ type Field struct {
 }
 
 // ParseMessage parses a message, or the inner message at a path of fields. A missing message is empty.
-func ParseMessage(encoded []byte, path ...protowire.Number) (m Message, err error) {
-	var inner []byte
-	for len(encoded) > 0 {
-		id, kind, size := protowire.ConsumeField(encoded)
+func ParseMessage(encoded []byte, path ...protowire.Number) (Message, error) {
+	for rest := encoded; len(rest) > 0; {
+		_, _, size := protowire.ConsumeField(rest)
 		if size < 0 {
 			return nil, fmt.Errorf("a field of protobuf: %w", protowire.ParseError(size))
 		}
-		_, _, tag := protowire.ConsumeTag(encoded)
-		f := Field{id: id, encoded: encoded[:size]}
-		if kind == protowire.VarintType {
-			f.Number, _ = protowire.ConsumeVarint(encoded[tag:])
-		}
-		if kind == protowire.BytesType {
-			f.Bytes, _ = protowire.ConsumeBytes(encoded[tag:])
-		}
-		if encoded = encoded[size:]; len(path) == 0 {
-			m = append(m, f)
-		} else if id == path[0] {
-			inner = f.Bytes
-		}
+		rest = rest[size:]
 	}
 	if len(path) > 0 {
-		return ParseMessage(inner, path[1:]...)
+		return ParseMessage(Message(encoded).Field(path[0]).Bytes, path[1:]...)
 	}
-	return m, nil
+	return encoded, nil
+}
+
+// fields yields the fields in their order.
+func (m Message) fields() iter.Seq[Field] {
+	return func(yield func(Field) bool) {
+		for rest := []byte(m); len(rest) > 0; {
+			id, kind, tag := protowire.ConsumeTag(rest)
+			f, size := Field{id: id}, 0
+			switch kind {
+			case protowire.VarintType:
+				f.Number, size = protowire.ConsumeVarint(rest[tag:])
+			case protowire.BytesType:
+				f.Bytes, size = protowire.ConsumeBytes(rest[tag:])
+			default:
+				size = protowire.ConsumeFieldValue(id, kind, rest[tag:])
+			}
+			if f.encoded, rest = rest[:tag+size], rest[tag+size:]; !yield(f) {
+				return
+			}
+		}
+	}
 }
 
 // Field returns the last field with an id, or the zero value.
-func (m Message) Field(id protowire.Number) Field {
-	for _, f := range slices.Backward(m) {
+func (m Message) Field(id protowire.Number) (last Field) {
+	for f := range m.fields() {
 		if f.id == id {
-			return f
+			last = f
 		}
 	}
-	return Field{}
+	return last
 }
 
 // readMap adds the entries of a map of strings to into.
 func (m Message) readMap(id protowire.Number, into map[string]string) error {
-	for _, f := range m {
+	for f := range m.fields() {
 		if f.id != id {
 			continue
 		}
-		entry, err := ParseMessage(f.Bytes)
-		if err != nil {
+		if err := f.readEntry(into); err != nil {
 			return err
 		}
-		into[string(entry.Field(1).Bytes)] = string(entry.Field(2).Bytes)
 	}
 	return nil
+}
+
+// readEntry adds the entry of a map of strings to into.
+func (f Field) readEntry(into map[string]string) error {
+	entry, err := ParseMessage(f.Bytes)
+	if err == nil {
+		into[string(entry.Field(1).Bytes)] = string(entry.Field(2).Bytes)
+	}
+	return err
 }
 
 // replaceField returns a message in which the field at a path has these values.
@@ -81,7 +96,7 @@ func replaceField(encoded []byte, values [][]byte, path ...protowire.Number) (re
 		values = [][]byte{inner}
 	}
 	var after []byte
-	for _, f := range m {
+	for f := range m.fields() {
 		if f.id < path[0] {
 			replaced = append(replaced, f.encoded...)
 		} else if f.id > path[0] {

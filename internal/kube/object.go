@@ -2,6 +2,7 @@ package kube
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -81,19 +82,8 @@ func ReadMetadata(value []byte) (m Metadata, err error) {
 		return m, err
 	}
 	if envelope, ok := bytes.CutPrefix(value, []byte(protobufPrefix)); ok {
-		meta, err := ParseMessage(envelope, envelopeObject, objectMetadata)
-		m.UID, m.Terminating = string(meta.Field(metaUID).Bytes), len(meta.Field(metaDeletion).Bytes) > 0
-		for _, f := range meta {
-			if f.id != metaCreation && f.id != metaOwners {
-				continue
-			}
-			if inner, _ := ParseMessage(f.Bytes); f.id == metaOwners {
-				m.Owners = append(m.Owners, string(inner.Field(ownerUID).Bytes))
-			} else if len(inner) > 0 {
-				m.Created = time.Unix(int64(inner.Field(1).Number), 0).UTC()
-			}
-		}
-		return m, errors.Join(err, meta.readMap(metaLabels, m.Labels), meta.readMap(metaAnnotations, m.Annotations))
+		err := m.readProtobuf(envelope)
+		return m, err
 	}
 	var object struct {
 		Metadata *struct {
@@ -114,6 +104,31 @@ func ReadMetadata(value []byte) (m Metadata, err error) {
 	m.UID, m.Created = object.Metadata.UID, object.Metadata.CreationTimestamp
 	m.Terminating = object.Metadata.DeletionTimestamp != ""
 	return m, nil
+}
+
+// readProtobuf sets the metadata from the envelope of an object.
+func (m *Metadata) readProtobuf(envelope []byte) error {
+	meta, err := ParseMessage(envelope, envelopeObject, objectMetadata)
+	for f := range meta.fields() {
+		switch f.id {
+		case metaUID:
+			m.UID = string(f.Bytes)
+		case metaCreation:
+			if created, _ := ParseMessage(f.Bytes); len(created) > 0 {
+				m.Created = time.Unix(int64(created.Field(timeSeconds).Number), 0).UTC()
+			}
+		case metaDeletion:
+			m.Terminating = len(f.Bytes) > 0
+		case metaLabels:
+			err = cmp.Or(err, f.readEntry(m.Labels))
+		case metaAnnotations:
+			err = cmp.Or(err, f.readEntry(m.Annotations))
+		case metaOwners:
+			owner, _ := ParseMessage(f.Bytes)
+			m.Owners = append(m.Owners, string(owner.Field(ownerUID).Bytes))
+		}
+	}
+	return err
 }
 
 // APIVersion returns the apiVersion of a stored object in protobuf or JSON, or "".

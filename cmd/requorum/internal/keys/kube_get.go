@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"fmt"
@@ -73,7 +74,7 @@ func (k *kubeCall) get(ctx context.Context, at string) error {
 
 func (k *kubeCall) printNames(all iter.Seq[undelete.ObjectVersion], q undelete.Query) error {
 	w := k.data()
-	rows, widths := [][4]string{{"NAMESPACE", "NAME", "CREATED", "REVISION"}}, [2]int{len("NAMESPACE"), len("NAME")}
+	table := objectTable{w: w, hasNamespaces: k.selector.AllNamespaces}
 	for s := range all {
 		row := [4]string{message.SafeLine(s.Namespace), message.SafeLine(s.Name), cli.TimeOrDash(s.Created),
 			strconv.FormatInt(s.Revision, 10)}
@@ -89,19 +90,48 @@ func (k *kubeCall) printNames(all iter.Seq[undelete.ObjectVersion], q undelete.Q
 		case k.Output == "name":
 			fmt.Fprintln(w, row[1])
 		default:
-			rows, widths = append(rows, row), [2]int{max(widths[0], len(row[0])), max(widths[1], len(row[1]))}
+			table.add(row)
 		}
 	}
-	if len(rows) == 1 {
-		rows = nil
-	}
-	for _, row := range rows {
-		if k.selector.AllNamespaces {
-			fmt.Fprintf(w, "%-*s  ", widths[0], row[0])
-		}
-		fmt.Fprintf(w, "%-*s  %-20s  %s\n", widths[1], row[1], row[2], row[3])
-	}
+	table.flush()
 	return w.Flush()
+}
+
+// tableRows is the number of rows that an objectTable aligns at once.
+const tableRows = 10_000
+
+// An objectTable prints rows in parts, as kubectl does. A later part can have wider columns. An empty table has no
+// heading.
+type objectTable struct {
+	w             *bufio.Writer
+	hasNamespaces bool
+
+	rows   [][4]string // that are not printed yet
+	widths [2]int      // of namespaces and names; 0 before the heading
+}
+
+func (t *objectTable) add(row [4]string) {
+	if t.widths[0] == 0 {
+		t.keep([4]string{"NAMESPACE", "NAME", "CREATED", "REVISION"})
+	}
+	if t.keep(row); len(t.rows) >= tableRows {
+		t.flush()
+	}
+}
+
+func (t *objectTable) keep(row [4]string) {
+	t.rows, t.widths = append(t.rows, row), [2]int{max(t.widths[0], len(row[0])), max(t.widths[1], len(row[1]))}
+}
+
+// flush writes the rows to w, which keeps its error.
+func (t *objectTable) flush() {
+	for _, row := range t.rows {
+		if t.hasNamespaces {
+			fmt.Fprintf(t.w, "%-*s  ", t.widths[0], row[0])
+		}
+		fmt.Fprintf(t.w, "%-*s  %-20s  %s\n", t.widths[1], row[1], row[2], row[3])
+	}
+	t.rows = t.rows[:0]
 }
 
 // printObjects prints one object, or a List whose items it does not keep in memory.
