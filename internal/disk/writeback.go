@@ -10,8 +10,15 @@ package disk
 // smaller steps slow the writer down: Go lets a processor idle for a moment when a system call blocks.
 const syncStep = 96 << 20
 
+// A file of a known size is synced in at least minSyncs steps, unless these are smaller than minSyncStep.
+const (
+	minSyncs    = 8
+	minSyncStep = 8 << 20
+)
+
 // Syncer syncs a growing file in the background. One goroutine calls its methods at a time.
 type Syncer struct {
+	step     int64
 	unsynced int64 // bytes since the last sync began
 	requests chan struct{}
 	result   chan error
@@ -19,7 +26,7 @@ type Syncer struct {
 
 // StartSyncer returns a Syncer for f. The caller must call Stop, and sync the complete file itself.
 func StartSyncer(f interface{ Sync() error }) *Syncer {
-	s := &Syncer{requests: make(chan struct{}), result: make(chan error, 1)}
+	s := &Syncer{step: syncStep, requests: make(chan struct{}), result: make(chan error, 1)}
 	go func() {
 		defer close(s.result)
 		for range s.requests {
@@ -32,9 +39,17 @@ func StartSyncer(f interface{ Sync() error }) *Syncer {
 	return s
 }
 
+// Expect reports the size that the file will have, or 0 if that is unknown. Without it, most of a file of 100 MB would
+// be left for the last sync.
+func (s *Syncer) Expect(size int64) {
+	if size > 0 {
+		s.step = min(max(size/minSyncs, minSyncStep), syncStep)
+	}
+}
+
 // Advance reports that n more bytes were written. It never waits for the disk, and ignores a negative n.
 func (s *Syncer) Advance(n int64) {
-	if s.unsynced += max(n, 0); s.unsynced < syncStep {
+	if s.unsynced += max(n, 0); s.unsynced < s.step {
 		return
 	}
 	select {

@@ -25,16 +25,19 @@ func (f *slowFile) Sync() error {
 func TestSyncer(t *testing.T) {
 	for name, test := range map[string]struct {
 		write int64 // every 0.3 s, ten times
+		size  int64
 		err   error
 		syncs int
 	}{
 		"a small file":     {write: syncStep / 20},
+		"a known size":     {write: syncStep / 20, size: syncStep / 2, syncs: 3},
 		"a slow disk":      {write: syncStep, syncs: 3},
 		"a write was lost": {write: syncStep, err: syscall.EIO, syncs: 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := &slowFile{err: test.err}
 			s, begun := StartSyncer(f), time.Now()
+			s.Expect(test.size)
 			for range 10 {
 				time.Sleep(300 * time.Millisecond)
 				s.Advance(test.write)

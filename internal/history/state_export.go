@@ -55,6 +55,7 @@ func Publish(p Point, path string, write func(*os.File) error) error {
 // writeWhole opens a point in file. The disk writes the file while it grows and while it is checked.
 func writeWhole(ctx context.Context, p Point, file *os.File, progress Progress) error {
 	early := disk.StartSyncer(file)
+	early.Expect(p.Size)
 	stop := sync.OnceValue(early.Stop)
 	var disk errgroup.Group
 	_, err := Open(ctx, p, file, OpenOptions{Progress: onFetch{progress, early.Advance}, Fetched: func() {
