@@ -60,7 +60,7 @@ func BenchmarkAgedStore(b *testing.B) {
 		yearSite, weekSite := newDistantSite(b, requorum(b), r.year()), newDistantSite(b, requorum(b), week)
 		r.compareRows(b, comparison{oursIs: "a year", baseIs: "a week"}, yearSite, weekSite, r.pairs, []agedRow{
 			{"get", 1.2, get}, {"check", 1.2, check}, {"restore", 1.2, restore}, {"repair", 1.2, repair},
-			{"backup", 1.2, timed("backup", "dcs")}})
+			{"backup", 1.2, inNextSecond(timed("backup", "dcs"))}})
 	})
 	b.Run("rest", r.timeEachCommand)
 
@@ -90,7 +90,9 @@ func (r *agedRun) year() storeAge {
 // newDistantSite is newAgedSite with storeLatency.
 func newDistantSite(b *testing.B, program string, age storeAge) *agedSite {
 	b.Helper()
+	begun := time.Now()
 	s := newAgedSite(b, program, age)
+	say("%s: wrote the store of %s in %.0f s", b.Name(), filepath.Base(program), time.Since(begun).Seconds())
 	s.proxy.latency.Store(int64(storeLatency))
 	return s
 }
@@ -162,7 +164,12 @@ func (s *agedSite) time(b *testing.B, args ...string) float64 {
 	c := s.start(b, args...)
 	<-c.Ended()
 	seconds := time.Since(begun).Seconds()
-	c.Wait(b).Exits(b, command.ExitOK)
+	const checkWarns = 1
+	if result := c.Wait(b); args[0] == "check" && result.Code == checkWarns { // no serve runs while the store ages
+		say("%s warns:\n%s", filepath.Base(s.program), result.Stdout)
+	} else {
+		result.Exits(b, command.ExitOK)
+	}
 	return seconds
 }
 
@@ -186,6 +193,16 @@ func timedRepeat(args ...string) func(*agedSite) measurement {
 			}
 			hasRun = true
 			return s.time(b, args...)
+		}
+	}
+}
+
+// inNextSecond waits a second before a measurement. A backup would wait for the end of the second of the last one.
+func inNextSecond(measure func(*agedSite) measurement) func(*agedSite) measurement {
+	return func(s *agedSite) measurement {
+		return func(b *testing.B) float64 {
+			time.Sleep(time.Second)
+			return measure(s)(b)
 		}
 	}
 }

@@ -17,11 +17,24 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// TestRequests fails if the requests of a command grow with the store or with the other clusters in its bucket, and not
-// with what the command needs, or if it waits for them one after the other. With REQUORUM_BENCH_WITH=COMMIT, it runs
-// the program of that commit.
+// TestRequestCounts fails if the requests of a command grow with the backups, the records, the captured changes or the
+// other clusters of a store.
+func TestRequestCounts(t *testing.T) {
+	need.Tier(t, need.CI)
+	program := t.TempDir() + "/requorum"
+	must(t, command.Build(program))
+	s := newAgedSite(t, program, storeAge{hours: 24, every: 1, detailedHours: 1, neighbours: 20})
+	costs := append(costsOfOutage(), s.costOfBackup())
+	for i := range costs {
+		costs[i].inARow = 0 // beside other tests, the gate splits round trips
+	}
+	s.checkCosts(t, costs)
+}
+
+// TestRequests is TestRequestCounts with older stores and more commands. It also fails if a command waits for its
+// requests one after the other. With REQUORUM_BENCH_WITH=COMMIT, it runs the program of that commit.
 func TestRequests(t *testing.T) {
-	need.Tier(t, need.Nightly) // beside other tests, timeouts repeat requests, and the gate splits round trips
+	need.Tier(t, need.Nightly) // it needs an idle machine
 	var program string
 	commit := os.Getenv("REQUORUM_BENCH_WITH")
 	if commit != "" {
@@ -70,9 +83,10 @@ func costsOfOutage() []cost {
 	}
 }
 
-// costOfBackup includes the last 8 changes, with which the cluster is compared, and the record of an earlier drill.
+// costOfBackup has 20 requests of its own, one for each of the last 8 changes, with which the cluster is compared, and
+// one for the record of an earlier drill.
 func (s *agedSite) costOfBackup() cost {
-	return cost{name: "backup", args: []string{"backup", "dcs"}, shows: fmt.Sprint(s.revision), requests: 22 + 8,
+	return cost{name: "backup", args: []string{"backup", "dcs"}, shows: fmt.Sprint(s.revision), requests: 20 + 8 + 1,
 		inARow: 12}
 }
 
@@ -101,7 +115,7 @@ const keptConnections = 128
 
 // splitWaves is the number of further round trips that a command may show. A waveGate stops waiting for a client that
 // gets no processor for a second, and then counts one wave as two.
-const splitWaves = 2
+const splitWaves = 1
 
 func (s *agedSite) checkCosts(t *testing.T, costs []cost) {
 	for _, c := range costs {
@@ -122,11 +136,12 @@ func (s *agedSite) checkCosts(t *testing.T, costs []cost) {
 			} else {
 				run()
 			}
+			answered := len(s.proxy.answered()) // on a busy machine, a timeout repeats a request
 			made, connections := s.proxy.take(), s.proxy.connections.Load()
 
 			t.Logf("%d requests on %d connections: %v%v", len(made), connections, made, trips)
-			if len(made) > c.requests {
-				t.Errorf("%d requests, want at most %d", len(made), c.requests)
+			if answered > c.requests {
+				t.Errorf("%d requests, want at most %d", answered, c.requests)
 			}
 			if len(trips) > c.inARow+splitWaves {
 				t.Errorf("%d round trips in a row, want at most %d", len(trips), c.inARow)
