@@ -16,7 +16,20 @@ import (
 // usualRights are what most people give a backup job.
 var usualRights = []string{"s3:ListBucket", "s3:GetObject", "s3:PutObject", "s3:DeleteObject"}
 
-// The rights that only remove unfinished uploads are optional: config check names them once, and expire succeeds.
+// initWithUsualRights sets up backups beside those of the site, whose credentials have only the usual rights.
+func (s *site) initWithUsualRights(endpoint string) {
+	s.t.Helper()
+	store := "s3://" + s.bucket + "/init?region=us-east-1&endpoint=" + endpoint
+	r := s.run("-c", "new.yaml", "init", "dcs", "--endpoints", s.endpoints[0], "--store", store, "--encrypt",
+		"--spool-dir", "spool", "--allow-tmpfs-spool").Exits(s.t, command.ExitOK)
+	output := r.Stdout + r.Stderr
+	if strings.Count(output, "s3:ListBucketMultipartUploads") != 1 || strings.Contains(output, "no backups") {
+		s.t.Errorf("init must name the optional right once, and accept the credentials:\n%s", r)
+	}
+}
+
+// The rights that only remove unfinished uploads are optional: init and config check name them once, and expire
+// succeeds.
 func TestUsualRightsAreEnough(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, s3: true,
@@ -33,6 +46,7 @@ func TestUsualRightsAreEnough(t *testing.T) {
 			}
 		}
 	}
+	s.initWithUsualRights(s.s3.Endpoint)
 
 	pause(s.backup())
 	newest := s.backup()

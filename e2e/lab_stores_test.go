@@ -4,16 +4,19 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	signer "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
@@ -122,6 +125,7 @@ var deviations = map[string]string{
 }
 
 func TestLabStores(t *testing.T) {
+	t.Parallel()
 	for name, kinds := range map[string][]string{
 		"weed": {"plain"}, "rclone": {"plain"}, "minio": {"plain", "versioned", "GOVERNANCE", "COMPLIANCE"},
 		"ceph": {"plain", "versioned", "COMPLIANCE"},
@@ -131,7 +135,12 @@ func TestLabStores(t *testing.T) {
 			server := startLabServer(t, name)
 			for _, kind := range kinds {
 				locked := kind != "plain" && kind != "versioned"
-				t.Run(kind+" life", func(t *testing.T) { server.newSite(t, kind).live(func(string) {}, locked) })
+				t.Run(kind+" life", func(t *testing.T) {
+					s := server.newSite(t, kind)
+					if s.live(func(string) {}, locked); locked {
+						server.checkLocked(s)
+					}
+				})
 				if locked { // the suite deletes
 					continue
 				}
@@ -215,39 +224,53 @@ func TestLabStoresPolicies(t *testing.T) {
 					isLocked := kind == "COMPLIANCE" || kind == "lockable"
 					s.live(grant(server, s, s.shippedPolicies(prefix)), isLocked)
 					if isLocked {
-						server.checkLockedInParts(t, s.bucket)
+						server.checkLocked(s)
 					}
 				})
 			}
 
 			t.Run("usual rights", func(t *testing.T) {
 				s := server.newSite(t, "plain")
-				s.live(grant(server, s, s.usualPolicy()), false)
+				as := grant(server, s, s.usualPolicy())
+				as("backup")
+				s.initWithUsualRights(server.Endpoint)
+				s.live(as, false)
 			})
 		})
 	}
 }
 
-// checkLockedInParts checks that the bucket has databases of several parts, and that the server refuses to delete them.
-func (s *labServer) checkLockedInParts(t *testing.T, bucket string) {
+// checkLocked checks that the server refuses to delete the database of each backup, and that some have several parts.
+// It leaves out the backup that serve may be taking, because Ceph gets the lock only after the upload.
+func (s *labServer) checkLocked(site *site) {
+	t, backups := site.t, site.list()
 	t.Helper()
-	out, err := s.Client.ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: &bucket})
+	out, err := s.Client.ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: &site.bucket})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	inParts := 0
-	for _, v := range out.Versions {
-		if !strings.Contains(*v.ETag, "-") {
-			continue
+	for _, b := range backups {
+		i := slices.IndexFunc(out.Versions, func(v types.ObjectVersion) bool {
+			return strings.Contains(*v.Key, b.ID+"/db.zst")
+		})
+		if i < 0 {
+			t.Fatalf("backup %s has no database", b.ID)
 		}
-		inParts++
-		if _, err := s.Client.DeleteObject(t.Context(),
-			&s3.DeleteObjectInput{Bucket: &bucket, Key: v.Key, VersionId: v.VersionId}); err == nil {
-			t.Errorf("%s was not locked", *v.Key)
+		db := out.Versions[i]
+		if strings.Contains(*db.ETag, "-") {
+			inParts++
+		}
+		_, err := s.Client.DeleteObject(t.Context(),
+			&s3.DeleteObjectInput{Bucket: &site.bucket, Key: db.Key, VersionId: db.VersionId})
+		refusal, ok := errors.AsType[*awshttp.ResponseError](err)
+		if !ok || refusal.HTTPStatusCode()/100 != 4 {
+			t.Errorf("the deletion of %s was not refused: %v", *db.Key, err)
 		}
 	}
 	if inParts == 0 {
-		t.Error("no object was uploaded in parts")
+		t.Error("no database was uploaded in parts")
 	}
 }
 

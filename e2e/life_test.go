@@ -46,12 +46,15 @@ func (s *site) live(as func(role string), locked bool) {
 	for _, role := range roles {
 		do(role, "config", "check")
 	}
+	do("backup", "config", "check", "--stores-only") // which does not accept the rights of another job
 	var all []taken
 	for i := range 3 {
+		if i > 0 {
+			pause(all[i-1])
+		}
 		s.putEach(fmt.Sprint("/life/", i), 2)
 		as("backup")
 		all = append(all, s.backup())
-		pause(all[i])
 	}
 	do("verify", "verify", "dcs", all[0].ID)
 	do("verify", "verify", "dcs", "latest", "--deep")
