@@ -31,6 +31,11 @@ func TestPutAndListAreEnough(t *testing.T) {
 		t.Errorf("what cannot be noticed without reading is not told, or something else is: %q", second.Alerts)
 	}
 	s.run("list", "dcs").Exits(t, command.ExitOK, first.ID, second.ID)
+	var checked struct{ Readiness []struct{ Ready bool } }
+	s.run("-o", "json", "config", "check").Exits(t, command.ExitOK, "s3:GetObject").Decode(t, &checked)
+	if len(checked.Readiness) != 1 || checked.Readiness[0].Ready {
+		t.Errorf("without a read, a restore is not proven: %+v", checked)
+	}
 	s.env = all
 	s.run("verify", "dcs", "--all").Exits(t, command.ExitOK)
 }
