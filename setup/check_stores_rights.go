@@ -37,13 +37,7 @@ func mayRecord(ctx context.Context, s storage.Store, paths []string) bool {
 // probeConfirmation returns the error with which backups would fail after their upload, because the server confirms no
 // checksum and the credentials may not read a database back. It returns nil if that is unknown.
 func probeConfirmation(ctx context.Context, s storage.Store, paths []string) error {
-	isDenied := func(key string) bool {
-		r, err := s.Get(ctx, key, 0)
-		if err == nil {
-			_ = r.Close() // it was not read
-		}
-		return errors.Is(err, storage.ErrDenied)
-	}
+	isDenied := func(key string) bool { return errors.Is(storage.ProbeRead(ctx, s, key), storage.ErrDenied) }
 	database := catalog.NewSnapshot(catalog.NewID(catalog.KindLine), time.Now(), 1, true).DataKey()
 
 	// Both keys are missing. Some servers deny every request for a missing key, and then a denial proves nothing.

@@ -29,6 +29,15 @@ func Probe(ctx context.Context, s Store, size int64) error {
 	return err
 }
 
+// ProbeRead returns the error of a Get, and reads nothing of the object.
+func ProbeRead(ctx context.Context, s Store, key string) error {
+	body, err := s.Get(ctx, key, 0)
+	if err == nil {
+		_ = body.Close() // the store has allowed the read
+	}
+	return err
+}
+
 // ProbeWriteOnly returns the error that [Confirm] would return for a new object that the credentials may not read. It
 // stores nothing, and returns nil if the store cannot tell.
 func ProbeWriteOnly(ctx context.Context, s Store) error {

@@ -67,13 +67,10 @@ func (a *Archive) HasLockSetting(store string) bool {
 
 // ProbeRead returns the error of a store that is asked for an object. A missing object is no error.
 func (a *Archive) ProbeRead(ctx context.Context, store, key string) error {
-	body, err := a.store(store).Get(ctx, key, 0)
-	if err == nil {
-		return body.Close()
-	} else if errors.Is(err, fs.ErrNotExist) {
-		return nil
+	if err := storage.ProbeRead(ctx, a.store(store).Store, key); !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
-	return err
+	return nil
 }
 
 // ProbeReplace returns [storage.ErrLocked] or [storage.ErrDenied] if a store is known to keep an object of the changes.
