@@ -70,10 +70,10 @@ func (r *initRun) resume(ctx context.Context) error {
 // switchToCron ends the capture in a configuration that was written for serve, if the operator agrees. With the
 // capture, check would report the writes that are not saved.
 func (r *initRun) switchToCron(ctx context.Context, c *cluster.Cluster) error {
-	hasService := ServiceFor(c.Config.File) != nil // it would go on beside cron
+	hasService := ServiceFor(c.Config.File) != nil // serve would continue beside cron
 	if hasService || !r.IsInteractive {
-		return message.Usage(`with cron, the writes between backups are not saved. To use cron anyway, stop `+
-			`"requorum serve", set "capture: 0s" in %s, and repeat this command`, r.File)
+		return message.Usage(`the configuration captures the writes between backups, which cron cannot do. To switch to `+
+			`cron, stop "requorum serve", set "capture: 0s" in %s, and repeat this command`, r.File)
 	}
 
 	agrees, err := r.ask.Confirm(ctx, SwitchToCron)
