@@ -21,8 +21,7 @@ type BackupInfo struct {
 // Backup takes a snapshot, checks it, and stores it, as "requorum backup" does. If the result has an ID, the backup
 // exists, also beside an error, such as that of a second store.
 func (c *Cluster) Backup(ctx context.Context) (info BackupInfo, err error) {
-	err = c.call(ctx, cluster.Writer, func(ctx context.Context, opened *cluster.Cluster) error {
-		opened.Session.UsesInventory = true
+	err = c.call(ctx, "backup", cluster.Writer, func(ctx context.Context, opened *cluster.Cluster) error {
 		b, err := opened.Backup(ctx, cluster.BackupRequest{})
 		info = BackupInfo{ID: b.ID, Time: b.Time, Revision: b.Revision, IsEncrypted: b.Sealed(), Stores: b.Stores}
 		return err
@@ -32,7 +31,7 @@ func (c *Cluster) Backup(ctx context.Context) (info BackupInfo, err error) {
 
 // List returns the backups, the oldest first. With an error, there can be more.
 func (c *Cluster) List(ctx context.Context) (all []BackupInfo, err error) {
-	err = c.call(ctx, cluster.Reader, func(ctx context.Context, opened *cluster.Cluster) error {
+	err = c.call(ctx, "list", cluster.Reader, func(ctx context.Context, opened *cluster.Cluster) error {
 		listing, err := opened.List(ctx)
 		for _, b := range listing.Backups {
 			all = append(all, BackupInfo{ID: b.ID, Time: b.Time, Revision: b.Revision, IsEncrypted: b.Encrypted,
@@ -61,7 +60,7 @@ type Verdict struct {
 // Verify downloads and checks backups, and stores each verdict, as "requorum verify" does. The error is nil only if all
 // are good. The verdicts are valid beside an error.
 func (c *Cluster) Verify(ctx context.Context, o VerifyOptions) (verdicts []Verdict, err error) {
-	err = c.call(ctx, cluster.Reader, func(ctx context.Context, opened *cluster.Cluster) error {
+	err = c.call(ctx, "verify", cluster.Reader, func(ctx context.Context, opened *cluster.Cluster) error {
 		result, err := opened.Verify(ctx, cluster.VerifyRequest{ID: o.ID, All: o.All, Deep: o.Deep}, nil)
 		for _, v := range result.Backups {
 			verdicts = append(verdicts, Verdict{ID: v.ID, OK: v.OK, Scope: string(v.Scope)})
@@ -87,7 +86,7 @@ type Expired struct {
 // Expire applies the retention, as "requorum expire" does: it marks the backups that no rule keeps, and deletes those
 // that were marked days ago. The result is valid beside an error.
 func (c *Cluster) Expire(ctx context.Context, o ExpireOptions) (expired []Expired, err error) {
-	err = c.call(ctx, cluster.Writer, func(ctx context.Context, opened *cluster.Cluster) error {
+	err = c.call(ctx, "expire", cluster.Writer, func(ctx context.Context, opened *cluster.Cluster) error {
 		report, err := opened.Expire(ctx, cluster.ExpireRequest{DryRun: o.Plan, AcceptUnusual: o.AcceptUnusual}, nil)
 		if report == nil {
 			return err

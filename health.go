@@ -3,7 +3,6 @@ package requorum
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/requorum/requorum/check"
@@ -11,8 +10,6 @@ import (
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/timeout"
-
-	"github.com/requorum/requorum/drills"
 )
 
 // Health is the result of [Cluster.Check].
@@ -32,7 +29,7 @@ type Problem struct {
 // Check examines the members, the clients such as Patroni, and the backups, as "requorum check" does. It can wait half
 // a minute for the clients. A problem is no error: an error means that the check itself has failed.
 func (c *Cluster) Check(ctx context.Context) (health Health, err error) {
-	err = c.call(ctx, cluster.Reader, func(ctx context.Context, opened *cluster.Cluster) error {
+	err = c.call(ctx, "check", cluster.Reader, func(ctx context.Context, opened *cluster.Cluster) error {
 		result, err := check.Cluster(ctx, opened, check.DefaultWait)
 		if err != nil {
 			return err
@@ -64,16 +61,13 @@ type DrillReport struct {
 // Drill rehearses a restore in a sandbox on this machine, and stores the report, as "requorum drill" does. If the
 // result has an ID, the drill has ended, also beside an error. The error is nil only if the result is OK.
 func (c *Cluster) Drill(ctx context.Context, o DrillOptions) (report DrillReport, err error) {
-	err = c.call(ctx, cluster.Reader, func(ctx context.Context, opened *cluster.Cluster) error {
-		opened.Session.UsesInventory = true
+	err = c.call(ctx, "drill", cluster.Reader, func(ctx context.Context, opened *cluster.Cluster) error {
 		r, err := opened.Drill(ctx, cluster.DrillRequest{At: o.At, Compare: o.Compare,
 			Checks: check.ForDrill{Cluster: opened}, Progress: progress.Discard{}})
 		if r.Ended.IsZero() {
 			return err
 		}
-		if err == nil && r.Readiness.HasFailed() {
-			err = fmt.Errorf("%w: a restore on the real hosts would fail: %s", drills.ErrObjective, r.Readiness.Failures())
-		}
+		err = cmp.Or(err, cluster.RequireReadiness(r))
 		report = DrillReport{ID: r.ID, OK: r.OK && err == nil, Backup: r.Source.ID,
 			RPO: timeout.Seconds(r.RPOSeconds), RTO: timeout.Seconds(r.RTOSeconds)}
 		return err

@@ -119,20 +119,22 @@ func OpenConfig(ctx context.Context, file, name string) (*Cluster, error) {
 func newCluster(ctx context.Context,
 	open func(context.Context, *cluster.Session, cluster.Role) (*cluster.Cluster, error)) (*Cluster, error) {
 	c := &Cluster{open: open}
-	if err := c.call(ctx, cluster.Writer, func(context.Context, *cluster.Cluster) error { return nil }); err != nil {
+	nothing := func(context.Context, *cluster.Cluster) error { return nil }
+	if err := c.call(ctx, "backup", cluster.Writer, nothing); err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
-// call does the work of one method in a session of its own, as a command does.
-func (c *Cluster) call(ctx context.Context, role cluster.Role,
+// call does the work of one method in a session of its own, as the command with this name does.
+func (c *Cluster) call(ctx context.Context, command string, role cluster.Role,
 	work func(context.Context, *cluster.Cluster) error) error {
 	if err := dbfile.CheckMain(); err != nil {
 		return err
 	}
 	session := newSession(cluster.Unattended{Logger: c.Log})
 	defer session.Close()
+	session.ChooseSurvey(command)
 
 	ctx = etcd.WithSharedLogins(ctx)
 	opened, err := c.open(ctx, session, role)

@@ -45,8 +45,7 @@ func (c *Cluster) Get(ctx context.Context, key string, o GetOptions) iter.Seq2[K
 	}
 
 	return func(yield func(KeyValue, error) bool) {
-		err := c.call(ctx, cluster.Reader, func(ctx context.Context, opened *cluster.Cluster) error {
-			opened.Session.UsesInventory = true
+		err := c.call(ctx, "get", cluster.Reader, func(ctx context.Context, opened *cluster.Cluster) error {
 			if key == "" && !o.Prefix {
 				return message.Usage("the key is empty: for all keys, set Prefix")
 			}
@@ -143,8 +142,7 @@ type Restored struct {
 // The error is a [Refusal] if data could be lost, as when the old member answers, or the directory has data. A backup
 // of several members, or with Patroni, needs As or the command, because an operator must answer questions.
 func (c *Cluster) RestoreDataDir(ctx context.Context, o RestoreOptions) (restored Restored, err error) {
-	err = c.call(ctx, cluster.Restorer, func(ctx context.Context, opened *cluster.Cluster) error {
-		opened.Session.UsesInventory = true
+	err = c.call(ctx, "restore", cluster.Restorer, func(ctx context.Context, opened *cluster.Cluster) error {
 		if err := (&cluster.Source{SpoolDir: o.SpoolDir, Signers: o.Signers}).Override(opened); err != nil {
 			return err
 		}

@@ -74,6 +74,15 @@ func (c *Cluster) Drill(ctx context.Context, r DrillRequest) (drills.Report, err
 	return drills.Run(ctx, o)
 }
 
+// RequireReadiness returns an error if a drill has found that a restore on the real hosts would fail. A user's drill
+// is then only partly done. The service has an alert for that instead.
+func RequireReadiness(r drills.Report) error {
+	if !r.Readiness.HasFailed() {
+		return nil
+	}
+	return fmt.Errorf("%w: a restore on the real hosts would fail: %s", drills.ErrObjective, r.Readiness.Failures())
+}
+
 // checkDrillable returns an error if no drill of the cluster can succeed.
 func (c *Cluster) checkDrillable() error {
 	if len(c.Settings.Recipients) > 0 && c.Settings.IdentityFile == "" {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -82,6 +83,13 @@ type Session struct {
 // NewSession returns a session without connections. The caller ends later ones with Close.
 func NewSession(op Operator, line CommandLine, version string) *Session {
 	return &Session{Operator: op, CommandLine: line, Version: version, hanging: &timeout.Memory{}, tunnels: &tunnels{}}
+}
+
+// ChooseSurvey sets UsesInventory for a command, such as "config check", or for its method in the Go API.
+func (s *Session) ChooseSurvey(command string) {
+	// These delete backups, look for damage, or show it.
+	readsAll := []string{"expire", "verify", "config check", "init", "serve", "check", "list"}
+	s.UsesInventory = !slices.Contains(readsAll, command)
 }
 
 // For returns a copy of the session for another operator. Both share the tunnels, and the logins that exist.

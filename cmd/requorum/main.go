@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime/debug"
+	"strings"
 	"syscall"
 	_ "time/tzdata" // CRON_TZ must work where no zone files are installed
 
@@ -54,7 +55,7 @@ func run(ctx context.Context, args []string, std cli.Streams) error {
 	args = cli.MarkBarePrefix(root, args)
 	root.SetArgs(args)
 	if cmd, _, err := root.Find(args); err == nil { // else the execution reports it
-		env.ChooseSurvey(cmd.CommandPath())
+		env.ChooseSurvey(strings.TrimPrefix(cmd.CommandPath(), "requorum "))
 		env.TakesUnencrypted = cmd.Flags().Lookup("unencrypted") != nil
 	}
 	root.SetIn(a.In)

@@ -2,6 +2,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -168,12 +169,9 @@ func finishDrill(env *wiring.Env, c *cluster.Cluster, r drills.Report, err error
 		}
 		err, others = errors.Join(err, pageErr), errors.Join(others, pageErr)
 	}
-	code := cli.ExitCode(err, 0)
+	code := cli.ExitCode(cmp.Or(err, cluster.RequireReadiness(r)), 0)
 	if r.Failure != nil {
 		err, code = others, r.Failure.Code
-	}
-	if code == exitcode.OK && r.Readiness.HasFailed() {
-		code = exitcode.Partly
 	}
 	if err != nil { // before the report, which ends with the result
 		env.PrintError(err)

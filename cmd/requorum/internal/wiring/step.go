@@ -18,8 +18,7 @@ func (env *Env) RunStep(ctx context.Context, s *cli.Step, c *cluster.Cluster,
 	a := env.BeginStep(s)
 	c, end := c.ForStep(terminal{a}, terminal{a})
 	own := &Env{App: a, Session: c.Session, Build: env.Build, diskWarnings: &sync.Map{}}
-	own.UsesInventory = false
-	own.ChooseSurvey("requorum " + s.Command.Verb)
+	own.ChooseSurvey(s.Command.Verb)
 	own.TakesUnencrypted = a.Flags.Lookup("unencrypted") != nil
 
 	err := work(message.WithCall(timeout.WithNotices(ctx, own.ShowNotice), a.Complete), own, c)

@@ -17,7 +17,7 @@ func TestChooseSurvey(t *testing.T) {
 		"backup": {usesInventory: true}, "get": {usesInventory: true}, "restore": {usesInventory: true},
 	} {
 		env := Env{Session: new(cluster.Session)}
-		env.ChooseSurvey("requorum " + command)
+		env.ChooseSurvey(command)
 		if got := (depth{env.UsesInventory, env.Cache != archive.PrivateCache{}}); got != want {
 			t.Errorf("%s: %+v, want %+v", command, got, want)
 		}
