@@ -62,9 +62,6 @@ func runRemedy(ctx context.Context, env *wiring.Env, c *cluster.Cluster, remedy 
 	case undelete.KeysRequest:
 		return keys.RunKeysRemedy(ctx, env, c, request)
 	case cluster.BackupRequest:
-		if c.IsByFlags() { // backup takes no key, so it checks no signature, and derives no recipient
-			c.Settings.Signers, c.Settings.IdentityFile, c.IdentityFile = nil, "", nil
-		}
 		return backups.RunBackup(ctx, env, c, request)
 	case repair.ServiceRequest:
 		return setup.StartService(ctx, env, c.Settings.Name, request)
