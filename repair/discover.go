@@ -21,8 +21,10 @@ import (
 )
 
 // discoverUnlessConfigured makes the cluster of this machine that of the call, if there is no configuration. It writes
-// one beside the spool, so that the remedies can be continued and undone like any other run. With a configuration, with
-// --store, or if a person has edited that of an earlier repair, it returns nil.
+// one, so that the remedies can be continued and undone like any other run. That file and the backups stay beside the
+// default spool, also with --spool-dir, because the next repair must find them. A plan sets r.Cluster instead.
+//
+// With a configuration, with --store, or if the operator has edited the file of an earlier repair, it returns nil.
 func (r *Run) discoverUnlessConfigured(ctx context.Context) (*setup.FoundCluster, error) {
 	if len(r.Source.Stores)+len(r.Source.Endpoints) > 0 {
 		return nil, r.refuseDataDirBesideStore()
@@ -48,9 +50,14 @@ func (r *Run) discoverUnlessConfigured(ctx context.Context) (*setup.FoundCluster
 			return nil, err
 		}
 	}
+	if r.Plan {
+		if err := r.createScratch(); err != nil {
+			return nil, err
+		}
+	}
 	search := setup.Search{DataDir: r.DataDir, AssumesLayout: true, InOutage: true, RepairDir: setup.RepairDir(spool)}
 	if file, isFile := strings.CutPrefix(r.RestoreFrom.From, "file:"); isFile {
-		db, err := openDatabase(ctx, file, spool)
+		db, err := openDatabase(ctx, file, cmp.Or(r.scratch, r.Source.SpoolDir, spool))
 		if err != nil {
 			return nil, fmt.Errorf("--from %s: %w", r.RestoreFrom.From, err)
 		}
@@ -82,6 +89,9 @@ func (r *Run) discoverUnlessConfigured(ctx context.Context) (*setup.FoundCluster
 	if isUsed, err := r.useEditedFile(flags, found); isUsed || err != nil {
 		return nil, err
 	}
+	if r.Plan {
+		return found, r.openPreview(found, flags)
+	}
 	file, err := found.WriteForRepair(flags, cluster.Hostname())
 	r.Opener.Adopt(file, r.Name)
 	if err != nil {
@@ -89,6 +99,24 @@ func (r *Run) discoverUnlessConfigured(ctx context.Context) (*setup.FoundCluster
 	}
 	r.Session.Operator.Note("wrote this to %s; backups of the repair stay beside it, unencrypted", file)
 	return found, nil
+}
+
+// openPreview sets the cluster of a plan from a configuration that is not written.
+func (r *Run) openPreview(found *setup.FoundCluster, flags config.Flags) error {
+	cfg, err := found.PreviewForRepair(flags, cluster.Hostname(), r.scratch)
+	if err != nil {
+		return r.offerDataDir(err)
+	}
+	if r.Cluster, err = r.Session.Open(cfg, flags.Cluster); err != nil {
+		return err
+	}
+
+	if _, err := os.Stat(cfg.File); err == nil { // the offered commands can use the file of an earlier repair
+		r.Opener.Adopt(cfg.File, r.Name)
+	} else {
+		r.Session.Operator.Note("without --plan, repair writes this to %s, which other commands need", cfg.File)
+	}
+	return r.Source.Override(r.Cluster)
 }
 
 // refuseDataDirBesideStore returns an error if the flags are those of restore --data-dir.
@@ -146,7 +174,7 @@ func refuseDistribution(d kube.Distribution, cluster string) error {
 		After("get the configuration back with requorum config recover"))
 }
 
-// useEditedFile makes the configuration of an earlier repair that of the call, if a person has edited it.
+// useEditedFile makes the configuration of an earlier repair that of the call, if the operator has edited it.
 func (r *Run) useEditedFile(flags config.Flags, found *setup.FoundCluster) (isUsed bool, _ error) {
 	file, err := setup.FindEditedRepair(flags, found)
 	if file != "" {

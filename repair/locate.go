@@ -49,6 +49,9 @@ func (r *Run) Locate(ctx context.Context) (err error) {
 		return err
 	}
 	r.ConfigFile = r.Session.CommandLine.ConfigFile()
+	if r.Cluster != nil { // a plan has opened what it has found
+		return nil
+	}
 	if r.Cluster, err = r.Opener.OpenRequested(); err != nil {
 		return err
 	}

@@ -21,9 +21,6 @@ import (
 	"github.com/requorum/requorum/setup"
 )
 
-// largeTempDir has room for a database, unlike a /tmp in memory.
-const largeTempDir = "/var/tmp"
-
 // A recoveredConfig is a configuration from a backup. With --plan, it changes only in memory.
 type recoveredConfig struct {
 	run     *Run
@@ -31,7 +28,6 @@ type recoveredConfig struct {
 	cluster string
 	text    []byte
 	note    *setup.RebuildNote // nil once the rebuild is complete
-	scratch string             // the temporary directory of a plan, or ""
 
 	wasConfirmed bool // this call has asked whether it is the operator's
 }
@@ -197,7 +193,7 @@ func withoutScheme(url string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(url, "http://"), "https://")
 }
 
-// confirm shows an untrusted configuration, and returns an error unless a person confirms it.
+// confirm shows an untrusted configuration, and returns an error unless the operator confirms it.
 func (rc *recoveredConfig) confirm(ctx context.Context) error {
 	if !config.IsUntrusted(rc.text) {
 		return nil
@@ -238,11 +234,11 @@ func (rc *recoveredConfig) storeFlags() []message.Flag {
 
 // preview makes a configuration usable that is not written.
 func (rc *recoveredConfig) preview(got setup.Recovered) (err error) {
-	if rc.scratch, err = os.MkdirTemp(cmp.Or(os.Getenv("TMPDIR"), largeTempDir), "requorum-plan-"); err != nil {
+	if err := rc.run.createScratch(); err != nil {
 		return err
 	}
 	rc.run.Session.Operator.Note("would write %s, the configuration of backup %s", rc.file, got.Backup.ID)
-	rc.text, err = got.Preview(rc.scratch)
+	rc.text, err = got.Preview(rc.run.scratch)
 	return err
 }
 
@@ -320,8 +316,8 @@ func (rc *recoveredConfig) open() (*cluster.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if rc.scratch != "" {
-		cfg.SpoolDir, cfg.AllowTmpfsSpool = config.Path(rc.scratch), true
+	if rc.run.scratch != "" {
+		cfg.SpoolDir, cfg.AllowTmpfsSpool = config.Path(rc.run.scratch), true
 	}
 	return rc.run.Session.Open(cfg, rc.cluster)
 }
@@ -352,10 +348,4 @@ func (rc *recoveredConfig) saveNote() error {
 		return nil
 	}
 	return rc.note.Write(rc.file)
-}
-
-func (rc *recoveredConfig) close() {
-	if rc != nil && rc.scratch != "" {
-		_ = os.RemoveAll(rc.scratch) // the system clears its temporary files
-	}
 }

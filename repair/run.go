@@ -1,13 +1,17 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/requorum/requorum/check"
 	"github.com/requorum/requorum/cluster"
 	"github.com/requorum/requorum/internal/diagnosis"
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/setup"
@@ -76,7 +80,7 @@ type Run struct {
 
 	Cluster    *cluster.Cluster    // a rebuild replaces it whenever the configuration changes
 	ConfigFile string              // the -c of the remedies' commands; can be empty
-	Discovered *setup.FoundCluster // nil unless this run has written the only configuration
+	Discovered *setup.FoundCluster // nil unless this run has drafted the only configuration
 	Rebuild    *Rebuild            // nil unless the configuration was recovered, and the rebuild is open
 
 	Initial *check.Result // the first check
@@ -85,6 +89,7 @@ type Run struct {
 
 	recovered *recoveredConfig // can be nil
 	handover  restore.Handover // from the last check to a restore
+	scratch   string           // the temporary directory of a plan, or ""
 	starting  []string         // the members whose starts have no result yet
 }
 
@@ -122,5 +127,26 @@ func (r *Run) confirmRemedy(ctx context.Context) error {
 // spell returns a command as the operator would type it.
 func (r *Run) spell(c message.Command) string { return r.Session.CommandLine.Complete(c).String() }
 
+// largeTempDir has room for a database, unlike a /tmp in memory.
+const largeTempDir = "/var/tmp"
+
+// createScratch creates the directory for the files of a plan whose configuration is not written.
+func (r *Run) createScratch() (err error) {
+	if r.Source.SpoolDir != "" {
+		if err := disk.MkdirAll(r.Source.SpoolDir); err != nil {
+			return err
+		}
+	}
+	parent, err := filepath.Abs(cmp.Or(r.Source.SpoolDir, os.Getenv("TMPDIR"), largeTempDir))
+	if err == nil {
+		r.scratch, err = os.MkdirTemp(parent, "requorum-plan-")
+	}
+	return err
+}
+
 // Close removes the temporary files of a plan.
-func (r *Run) Close() { r.recovered.close() }
+func (r *Run) Close() {
+	if r.scratch != "" {
+		_ = os.RemoveAll(r.scratch) // the system clears its temporary files
+	}
+}

@@ -20,27 +20,60 @@ func repairFile(f config.Flags) string {
 	return filepath.Join(RepairDir(f.SpoolDir), f.Cluster+".yaml")
 }
 
+func repairStore(f config.Flags) string { return filepath.Join(RepairDir(f.SpoolDir), "backups") }
+
 // WriteForRepair writes a configuration and creates its store, both beside the spool of the flags, and returns the
 // file. The error is a [ChoiceError] if the operator must complete the file. The caller has asked [FindEditedRepair].
 func (c *FoundCluster) WriteForRepair(f config.Flags, host string) (string, error) {
-	dir := RepairDir(f.SpoolDir)
-	store, file := filepath.Join(dir, "backups"), repairFile(f)
+	dir, store, file := RepairDir(f.SpoolDir), repairStore(f), repairFile(f)
 	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o755), os.MkdirAll(store, 0o700)); err != nil {
 		return "", err
 	}
-	f.Stores = []string{(&url.URL{Scheme: "file", Path: store}).String()}
-	if f.Password != "" {
-		f.PasswordFile = filepath.Join(dir, f.Cluster+".password")
-		if err := disk.Replace(f.PasswordFile, []byte(f.Password), disk.ShareWithGroup); err != nil {
-			return "", err
-		}
+	d, err := c.draftForRepair(f, host, store, dir)
+	if err != nil {
+		return "", err
 	}
-	d := c.Draft(f, host)
-	d.isForRepair = true
 	if err := disk.Replace(file, config.WithChecksum([]byte(d.Text())), disk.ShareWithGroup); err != nil || d.Complete() {
 		return file, err
 	}
 	return "", askToComplete(file, f.Cluster)
+}
+
+// PreviewForRepair returns the configuration of [FoundCluster.WriteForRepair], and writes only below the directory
+// scratch. If the operator must complete the configuration, it writes that file too, and returns a [ChoiceError].
+func (c *FoundCluster) PreviewForRepair(f config.Flags, host, scratch string) (*config.Config, error) {
+	if !c.complete() {
+		_, err := c.WriteForRepair(f, host)
+		return nil, err
+	}
+
+	file, store := repairFile(f), repairStore(f)
+	if _, err := os.Stat(store); errors.Is(err, fs.ErrNotExist) { // else the backups of earlier repairs count
+		store = filepath.Join(scratch, "backups")
+		if err := os.Mkdir(store, 0o700); err != nil {
+			return nil, err
+		}
+	}
+	f.SpoolDir, f.AllowTmpfsSpool = filepath.Join(scratch, "spool"), true
+	d, err := c.draftForRepair(f, host, store, scratch)
+	if err != nil {
+		return nil, err
+	}
+	return config.ParseTolerant(file, []byte(d.Text()), os.LookupEnv)
+}
+
+// draftForRepair returns the configuration for a store directory. It saves the password of the flags in passwordDir.
+func (c *FoundCluster) draftForRepair(f config.Flags, host, store, passwordDir string) (Draft, error) {
+	f.Stores = []string{(&url.URL{Scheme: "file", Path: store}).String()}
+	if f.Password != "" {
+		f.PasswordFile = filepath.Join(passwordDir, f.Cluster+".password")
+		if err := disk.Replace(f.PasswordFile, []byte(f.Password), disk.ShareWithGroup); err != nil {
+			return Draft{}, err
+		}
+	}
+	d := c.Draft(f, host)
+	d.isForRepair = true
+	return d, nil
 }
 
 func askToComplete(file, cluster string) error {
