@@ -163,11 +163,13 @@ $(STORES)/bin/minio:
 	@command -v micromamba >/dev/null || { echo "install micromamba: it brings the servers from conda-forge"; exit 1; }
 	micromamba create -y -q -p $(STORES) --override-channels -c conda-forge $(STORE_PACKAGES)
 
+# Without a limit, Go spends most inputs of a run on minimizing the first ones that reach new code.
 fuzz: ## every fuzz target for a moment (FUZZTIME=50000x, or a duration)
 	@grep -rlE --include='*_test.go' '^func Fuzz' . | while read -r file; do \
 	  for target in $$(sed -nE 's/^func (Fuzz[A-Za-z0-9_]*)\(.*/\1/p' "$$file"); do \
 	    echo "$$(dirname "$$file") $$target"; \
-	    $(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) "$$(dirname "$$file")" </dev/null; \
+	    $(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 100x \
+	      "$$(dirname "$$file")" </dev/null; \
 	  done; \
 	done
 

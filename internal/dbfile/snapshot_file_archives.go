@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path"
 	"regexp"
 	"strings"
@@ -51,7 +50,7 @@ type archiveWalk struct {
 	memberFiles int
 }
 
-// isDataDir reports whether the database is that of a member, and no snapshot.
+// isDataDir reports whether the database belongs to a data dir, and is not a snapshot.
 func (w *archiveWalk) isDataDir() bool { return strings.HasSuffix("/"+w.dbPath, "/snap/db") }
 
 // hasLog reports whether the raft log lies beside the database, as in a data dir.
@@ -107,7 +106,7 @@ func (w *archiveWalk) visitMemberFile(name string, size int64, content io.Reader
 }
 
 // openZip visits all entries of a zip archive, and opens its database.
-func (w *archiveWalk) openZip(f *os.File, size int64) (io.ReadCloser, error) {
+func (w *archiveWalk) openZip(f io.ReaderAt, size int64) (io.ReadCloser, error) {
 	archive, err := zip.NewReader(f, size)
 	if err != nil {
 		return nil, fmt.Errorf("read the zip archive: %w", err)

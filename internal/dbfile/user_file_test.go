@@ -3,7 +3,6 @@ package dbfile
 import (
 	"archive/tar"
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -247,33 +246,77 @@ func FuzzKeyList(f *testing.F) {
 	})
 }
 
+// metaPage returns as much of a database as the walk of an archive checks. Seeds must be small, because the fuzzer
+// spends its time on minimizing large ones.
+func metaPage(t testing.TB) []byte { return database(t)[:pageHeaderSize+metaSize] }
+
+// walkArchive reads a zip or tar archive in memory, and returns the walk with the start of the database. It fails the
+// test if a segment could leave its directory, or exceeds the size for which space was reserved.
+func walkArchive(t *testing.T, content []byte) (*archiveWalk, []byte, error) {
+	const enough = 64 << 10 // a sparse or compressed entry can be huge
+	walk := &archiveWalk{saveSegment: func(name string, size int64, content io.Reader) error {
+		n, err := io.Copy(io.Discard, io.LimitReader(content, enough))
+		if name != filepath.Base(name) || !filepath.IsLocal(name) || n > size {
+			t.Errorf("%q has %d bytes, and has announced %d", name, n, size)
+		}
+		return err
+	}}
+
+	var db io.Reader
+	var err error
+	if bytes.HasPrefix(content, []byte(zipMagic)) {
+		db, err = walk.openZip(bytes.NewReader(content), int64(len(content)))
+	} else {
+		db, err = walk.openTar(bytes.NewReader(content))
+	}
+	if err != nil {
+		return walk, nil, err
+	}
+	start, err := io.ReadAll(io.LimitReader(db, enough))
+	return walk, start, err
+}
+
 func FuzzDataDirArchive(f *testing.F) {
-	entries := []snapfileEntry{{"member/wal/" + firstSegment, binary.LittleEndian.AppendUint64(nil, 8)},
-		{"member/wal/0.tmp", nil}, {"member/snap/db", database(f)}, {"../wal/../" + firstSegment + ".x", nil}}
-	for _, seed := range [][]byte{tarred(entries...), gzipped(tarred(entries...)), zipped(entries...)} {
-		f.Add(seed)
+	const tarEnd = 1024 // two empty blocks, which are optional
+	entries := []snapfileEntry{{"wal/" + firstSegment, []byte("log")}, {"snap/db", metaPage(f)}}
+	f.Add(zipped(entries...))
+	for _, archive := range [][]byte{tarred(entries...), tarred(entries[1])} {
+		f.Add(archive[:len(archive)-tarEnd])
 	}
 	f.Fuzz(func(t *testing.T, content []byte) {
-		file := must(os.Create(tempFile(t, "file")))
-		defer file.Close()
-		must(file.WriteAt(content, 0))
-		walk := &archiveWalk{saveSegment: func(name string, size int64, content io.Reader) error {
-			n, err := io.Copy(io.Discard, content)
-			if name != filepath.Base(name) || !filepath.IsLocal(name) || n > size {
-				t.Errorf("%q has %d bytes, and has announced %d", name, n, size)
-			}
-			return err
-		}}
-
-		unpacked, err := unpack(file, walk)
+		walk, db, err := walkArchive(t, content)
+		if walk.memberBytes < 0 || walk.memberBytes > maxMemberBytes {
+			t.Errorf("%d bytes of wal and snap were accepted", walk.memberBytes)
+		}
 		if err != nil {
 			return
 		}
-		if db, err := unpacked.openDatabase(); err == nil {
-			defer db.Close()
-			if n, _ := io.Copy(io.Discard, db); n > db.MaxSize {
-				t.Errorf("%d bytes were unpacked, of at most %d", n, db.MaxSize)
+		if _, err := checkStart(bytes.NewReader(db)); err != nil {
+			t.Errorf("%q is no database: %v", walk.dbPath, err)
+		}
+	})
+}
+
+// The checksum of a tar header stops nearly every changed name, so this target writes valid archives.
+func FuzzArchiveNames(f *testing.F) {
+	db := metaPage(f)
+	f.Add("member/wal/"+firstSegment, "member/snap/db", "member/wal/0.tmp")
+	f.Add(`..\wal\`+firstSegment+".broken", "/snap/db", "../wal/../"+firstSegment)
+	f.Fuzz(func(t *testing.T, first, second, third string) {
+		entries := []snapfileEntry{{first, []byte("log")}, {second, db}, {third, nil}}
+		for _, e := range entries {
+			if strings.Contains(e.name, "\x00") || strings.HasSuffix(e.name, "/") || len(e.name) > 1000 {
+				return // the writers refuse it
 			}
+		}
+
+		fromTar, got, tarErr := walkArchive(t, tarred(entries...))
+		if tarErr == nil && !bytes.Equal(got, db) {
+			t.Errorf("the database is %q", got)
+		}
+		fromZip, _, zipErr := walkArchive(t, zipped(entries...))
+		if (tarErr == nil) != (zipErr == nil) || tarErr == nil && fromTar.hasLog() != fromZip.hasLog() {
+			t.Errorf("tar: %+v, %v; zip: %+v, %v", fromTar, tarErr, fromZip, zipErr)
 		}
 	})
 }
