@@ -19,7 +19,7 @@ type BackupInfo struct {
 }
 
 // Backup takes a snapshot, checks it, and stores it, as "requorum backup" does. If the result has an ID, the backup
-// exists, also beside an error, such as that of a second store.
+// exists, also beside an error, such as the failure of a second store.
 func (c *Cluster) Backup(ctx context.Context) (info BackupInfo, err error) {
 	err = c.call(ctx, "backup", cluster.Writer, func(ctx context.Context, opened *cluster.Cluster) error {
 		b, err := opened.Backup(ctx, cluster.BackupRequest{})

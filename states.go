@@ -30,7 +30,8 @@ type KeyValue struct {
 	Value                                       []byte
 	CreateRevision, ModRevision, Version, Lease int64
 
-	// Revision is that of the state. If no stored state has the point that was asked for, it is the last one before.
+	// Revision identifies the state that was read. If no stored state has the requested point, the last earlier state is
+	// read.
 	Revision int64
 	// IsUncertain means that the key may have changed before that point, because no stored state has the point.
 	IsUncertain bool
@@ -89,7 +90,7 @@ func yieldKeys(ctx context.Context, past *states.PastKeys, yield func(KeyValue, 
 // DataDir is needed.
 type RestoreOptions struct {
 	DataDir  string // must be empty, or not exist
-	SpoolDir string // the database passes through it in plain text; default that of the cluster
+	SpoolDir string // the database passes through it in plain text; default the cluster's spool
 
 	At string // the ID of a backup, a revision, or a moment such as "10m ago"; default the newest state
 	As string // makes a copy with one member under this name, also while the cluster runs

@@ -38,7 +38,7 @@ func (t Target) FindServices(ctx context.Context, res *Result) []archive.Sightin
 }
 
 // findServices returns the recent traces of services in the stores, oldest first: captured changes or, in an idle
-// cluster, the hourly records. revision is that of the running cluster, or 0.
+// cluster, the hourly records. revision is the running cluster's revision, or 0.
 func (t Target) findServices(ctx context.Context, h *history.History, records repository.RecordList,
 	revision int64) (seen []archive.Sighting) {
 	if t.Capture > 0 && revision > 0 {

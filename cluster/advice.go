@@ -18,7 +18,7 @@ import (
 
 // This file finds what an error tells the operator to try.
 
-// AdviceIn returns the advice for the JSON of an error: that of AdviceFor, or else that of the error.
+// AdviceIn returns the advice for the JSON of an error: the result of AdviceFor, or else the error's own advice.
 func AdviceIn(err error) string {
 	if text := AdviceFor(err); text != "" {
 		return text

@@ -80,7 +80,7 @@ func (s *Source) Override(c *Cluster) error {
 	return c.AddSigners(s.Signers, "")
 }
 
-// DefaultEndpoint is that of etcdctl.
+// DefaultEndpoint is also etcdctl's default endpoint.
 const DefaultEndpoint = "127.0.0.1:2379"
 
 // HasTLS reports whether a flag shows that etcd speaks TLS.

@@ -110,7 +110,7 @@ func TestRepairAfterADatabaseWasCopiedOver(t *testing.T) {
 	}
 }
 
-// The cluster was started empty, and has the id and the raft indexes of its backup again. Only a person knows whether
+// The cluster was started empty, and has the id and the raft indexes of its backup again. Only the user knows whether
 // the file or the log is meant, and neither the file nor the backup is a base for the log.
 func TestCopiedDatabaseOfAnotherHistory(t *testing.T) {
 	s := newSingleSite(t)

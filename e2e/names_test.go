@@ -76,7 +76,7 @@ code new answer fresh; names added`).
 		Exits(t, command.ExitOK, "empty: 2", "stored: 0", "continued: team/prod.", "new: 0", "added: fresh team/prod.")
 }
 
-// A writer without a name never guesses, also if the only other name is that of its etcd. Its offers work, on any host.
+// A writer without a name never guesses, also if the only other name belongs to its etcd. Its offers work, on any host.
 func TestWriterWithoutANameAsksForOne(t *testing.T) {
 	t.Parallel()
 	inPrivate(t, namesScript(t)+`

@@ -32,7 +32,8 @@ func FindNotices(cfg *config.Config) Notices {
 	return judgeNotices(cfg, cfg.FileSum(), readServeRecords(cfg)...)
 }
 
-// judgeNotices returns the notices for the services that run with a configuration. sum is that of its file now.
+// judgeNotices returns the notices for the services that run with a configuration. sum is the present checksum of
+// its file.
 func judgeNotices(cfg *config.Config, sum string, running ...serveRecord) Notices {
 	hasHeartbeat := slices.ContainsFunc(cfg.Sorted(), func(cl *config.Cluster) bool { return cl.Heartbeat != nil })
 	n := Notices{IsUnalerted: len(cfg.Notify.To) == 0 && !hasHeartbeat, file: cfg.File}

@@ -115,8 +115,8 @@ func (c ClusterState) periods() catalog.Ranges {
 	return all
 }
 
-// datedPeriods returns the periods, each with both times. A missing time is that of the first or the last backup of the
-// cluster, so that all that may be unknown is shown as unknown.
+// datedPeriods returns the periods, each with both times. The time of the cluster's first or last backup replaces a
+// missing time, so that all that may be unknown is shown as unknown.
 func (t timelineView) datedPeriods() catalog.Ranges {
 	all, backups := t.cluster.periods(), t.cluster.Past.Backups
 	if len(backups) == 0 {

@@ -20,7 +20,7 @@ import (
 
 // An AcknowledgeRequest names the warning to end.
 type AcknowledgeRequest struct {
-	// ID is that of a run or a suspicious backup, or deletion@REVISION, members@REVISION or writes@BACKUP.
+	// ID names a run or a suspicious backup, or is deletion@REVISION, members@REVISION or writes@BACKUP.
 	ID   string
 	Plan bool // stores nothing
 }

@@ -356,7 +356,7 @@ func (w *pastWriter) writeChanges(t testing.TB, revision int64) {
 	}
 }
 
-// writeNeighbours writes other clusters with one backup each, under names that begin like that of dcs.
+// writeNeighbours writes other clusters with one backup each, under names that begin like the name dcs.
 func (w *pastWriter) writeNeighbours(t testing.TB) {
 	t.Helper()
 	w.now = w.end.Add(-time.Minute)

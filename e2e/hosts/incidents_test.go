@@ -96,8 +96,8 @@ var incidents = []incident{
 }
 
 // TestIncidents types `requorum repair` once in each outage, beside a loop of `check`, and compares every member with
-// the ledger. Where only a person can help, no run may begin. The service sends one message for the outage, and one for
-// the recovery.
+// the ledger. Where only the operator can help, no run may begin. The service sends one message for the outage, and one
+// for the recovery.
 func TestIncidents(t *testing.T) {
 	t.Parallel()
 	all := slices.Concat(incidents, patroniIncidents)

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// The condition of an offer is a question to a person, and has no code. So the operator knows these words.
+// The condition of an offer is a question to the user, and has no code. So the operator knows these words.
 var (
 	// trueConditions hold in every story. Nothing but its data keeps a member from starting.
 	trueConditions = []string{"the run is dead", "the backup is right", "lost data by accident", "data is the cause",

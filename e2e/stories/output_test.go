@@ -121,7 +121,7 @@ func (s *site) storedKeys(at string) state {
 	return keys
 }
 
-// report returns the output of a restore, or that of the last restore in a repair.
+// report returns the output of a restore, or of the last restore in a repair.
 func (o output) report() output {
 	for _, step := range slices.Backward(o.Steps) {
 		if step.Result.Effect != nil {
@@ -131,7 +131,7 @@ func (o output) report() output {
 	return o
 }
 
-// failure returns the error of a command, or that of the last step of a repair.
+// failure returns the error of a command, or of the last step of a repair.
 func (o output) failure() failure {
 	if o.Error.Code == 0 && len(o.Steps) > 0 {
 		return o.Steps[len(o.Steps)-1].Result.Error

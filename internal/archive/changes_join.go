@@ -40,7 +40,7 @@ func groups(objects []Object, end int64) (all [][]Object) {
 	return slices.DeleteFunc(all, func(group []Object) bool { return len(group) == 1 && group[0].outlines < 2 })
 }
 
-// CountJoinable returns the number of objects that joins would replace. The stream must be that of one store.
+// CountJoinable returns the number of objects that joins would replace. The stream must be limited to one store.
 func (s *Stream) CountJoinable() (n int) {
 	for _, group := range groups(s.Objects, s.End().Last) {
 		n += len(group)

@@ -25,7 +25,7 @@ type lockAnswer struct {
 	asked  time.Time
 }
 
-// readLock returns the lock of a backup, which is that of the object whose lock ends first. The store must be a
+// readLock returns the lock that ends first among the objects of a backup. The store must be a
 // [storage.LockingBucket].
 func (v *View) readLock(ctx context.Context, b catalog.Snapshot) (weakest storage.Lock, _ error) {
 	v.locks.mu.Lock()

@@ -30,7 +30,7 @@ type Extracted struct {
 	Note      string // for the user: what was added to the database, or what it lacks; can be empty
 }
 
-// Stat returns the size of the file, and when it was last written. For a data dir, the size is that of its database,
+// Stat returns the size of the file, and when it was last written. For a data dir, the size counts only its database,
 // and the time includes its raft log.
 func (u UserFile) Stat() (size int64, modified time.Time, err error) {
 	info, err := os.Stat(u.Path)

@@ -30,7 +30,7 @@ func (q DeletionQuery) selectLeased(ctx context.Context, keys []dbfile.Version, 
 }
 
 // DeletedAlone returns those of some keys whose last known deletion after a revision was a request for this one key.
-// It reads the history of a source and, after a stored one, that of the running cluster.
+// It reads the history of a source. After a stored source, it also reads the running cluster's history.
 func (f *Finder) DeletedAlone(ctx context.Context, newest *Source, after int64, keys map[string]bool) (
 	alone map[string]bool, _ error) {
 	segments := f.searchBack(ctx, newest, after)

@@ -67,7 +67,7 @@ func StoredSource(backups Fetcher, snap catalog.Snapshot, m catalog.Manifest) *S
 		Size: m.Data.Bytes, Backup: snap, Manifest: &m, backups: backups, compacted: m.CompactRevision}
 }
 
-// FileSource returns a snapshot or the copy of a data dir as a source. size is that of [dbfile.UserFile.Stat], or 0.
+// FileSource returns a snapshot or the copy of a data dir as a source. size comes from [dbfile.UserFile.Stat], or 0.
 func FileSource(path string, size int64) *Source {
 	return UserFileSource(dbfile.UserFile{Path: path}, size)
 }

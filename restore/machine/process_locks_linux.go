@@ -14,8 +14,7 @@ import (
 var heldLock = regexp.MustCompile(`(?m)^lock:\s+\d+: FLOCK\s+ADVISORY\s+(READ|WRITE) `)
 
 // FindLockHolders returns the other processes that hold the lock of etcd's database, and whether they exclude readers,
-// too. It returns none if the lock is that of etcd: of one of the processes in own, or of a server that has just
-// started.
+// too. It returns no process if etcd holds the lock: a process in own, or a server that has just started.
 func FindLockHolders(db string, own []hostapi.Process) (holders []hostapi.Process, isExclusive bool, err error) {
 	info, err := os.Stat(db)
 	if err != nil {

@@ -81,7 +81,7 @@ func TestContinueReadsTheLastObservation(t *testing.T) {
 	}
 }
 
-// A repeated check lists only the recent records, and still sees at once what a person does about an old restore.
+// A repeated check lists only the recent records, and still sees at once what the user does about an old restore.
 func TestCachedRecords(t *testing.T) {
 	const hours = 1000
 	now, listedAfter := run(hours).Started, ""
