@@ -42,7 +42,8 @@ func TestRepairByFlagsEncryptsItsBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	run("repair", "--yes").Exits(t, command.ExitRefused)                        // after the backup, it asks whether the deletion was a mistake
+	// After the backup, repair asks whether the deletion was a mistake.
+	run("repair", "--yes").Exits(t, command.ExitRefused)
 	encrypted, _ := filepath.Glob(s.storeDir() + "/*/snapshots/*/*/db.zst.age") // the pattern is valid
 	plain, _ := filepath.Glob(s.storeDir() + "/*/snapshots/*/*/db.zst")
 	if len(encrypted) != 2 || len(plain) > 0 {
