@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/etcd"
+	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 )
 
@@ -64,7 +65,7 @@ func (t Target) compareWithQueue(ctx context.Context, r *Result) {
 	}
 	if behind := r.Facts.CompareWithQueue(); behind != "" && t.Repair == nil {
 		r.add(NewFinding(message.Critical, ProblemWentBack, behind, "").
-			Offering(message.Run("repair", t.Name).After("bring the store back")))
+			Offering(message.Run("repair", t.Name).After(history.AdviseUnlisted(r.Facts.Stores.Unlisted))))
 	}
 }
 

@@ -61,9 +61,7 @@ func (ga *gatherer) findRemains(ctx context.Context, history *storedHistory) (*d
 	if err != nil {
 		return nil, err
 	}
-	if history.Unlisted() != nil {
-		left.StoreError = history.Unlisted().Error()
-	}
+	left.StoreError = history.Unlisted()
 	states, errs, err := inspectMembers(ctx, ga.Members, hostapi.InspectRequest{Log: true})
 	for _, m := range ga.Members {
 		s := states[m.Name]
@@ -156,7 +154,7 @@ func (sf *sourceFinder) suggestEmpty(ctx context.Context, history *storedHistory
 		return err
 	}
 	if history.Unlisted() != nil { // the choices below answer these
-		left.StoreError = ""
+		left.StoreError = nil
 		for i := range left.Members {
 			left.Members[i].KeptBy = nil
 		}

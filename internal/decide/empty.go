@@ -11,7 +11,7 @@ import (
 
 // Remains are what is left of a cluster that is about to be replaced by an empty one.
 type Remains struct {
-	StoreError string          // of the stores that did not answer
+	StoreError error           // of the stores that did not answer
 	Readable   *history.Backup // the newest backup that can be read to its end, or nil
 	IsLatest   bool            // a restore takes Readable without --at
 	Unreadable string          // if no backup can be read: which ones exist, and why they cannot
@@ -96,10 +96,10 @@ func findUnreadableBackups(f Facts, _ Request) (all []Objection) {
 	if f.Remains == nil {
 		return nil
 	}
-	if f.Remains.StoreError != "" {
-		choices := EmptyWithoutStore(nil)
+	if f.Remains.StoreError != nil {
+		choices := EmptyWithoutStore(f.Remains.StoreError)
 		all = append(all, Objection{
-			What:    "not every store answered, so there may be a backup: " + f.Remains.StoreError,
+			What:    "not every store answered, so there may be a backup: " + f.Remains.StoreError.Error(),
 			Risk:    "a new, empty etcd has nothing of what the backup has",
 			instead: choices[:1],
 			answers: choices[1:],

@@ -3,6 +3,7 @@ package decide
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -14,6 +15,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/requorum/requorum/internal/message"
+	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 var update = flag.Bool("update", false, "rewrite the decisions in testdata")
@@ -73,6 +76,9 @@ func decodeFacts(t *testing.T, text []byte, into *Facts) {
 	if err := yaml.Unmarshal(text, &tree); err != nil {
 		t.Fatal(err)
 	}
+	remains, _ := tree["remains"].(map[string]any)
+	storeError, _ := remains["storeError"].(string) // JSON has no errors
+	delete(remains, "storeError")
 	data, err := json.Marshal(tree)
 	if err != nil {
 		t.Fatal(err)
@@ -85,6 +91,14 @@ func decodeFacts(t *testing.T, text []byte, into *Facts) {
 	}{Facts: into}
 	if err := decoder.Decode(&given); err != nil {
 		t.Fatal(err)
+	}
+	switch storeError {
+	case "":
+	case storage.ErrNoCredentials.Error():
+		into.Remains.StoreError = &repository.StoreError{Store: "main",
+			Err: &storage.Error{Op: "list", Store: "s3://backups", Kind: storage.ErrNoCredentials}}
+	default:
+		into.Remains.StoreError = errors.New(storeError)
 	}
 	for i, l := range into.Stores.Lines {
 		into.Stores.Lines[i].Accepted = l.Accepted || l.Line == given.Accepted

@@ -114,7 +114,7 @@ func (c *cluster) askIfStoresAreMissed(cause Cause) Cause {
 
 	cause.What += "; but " + strings.Join(slices.Concat(c.Stores.Unseen, signs), "; ")
 	cause.Remedy = new(cause.Remedy.onlyIf("no one needs the later writes that the stores may have"))
-	cause.Otherwise = append(c.byHand("bring the store back"), cause.Otherwise...)
+	cause.Otherwise = append(c.byHand(history.AdviseUnlisted(c.Stores.Unlisted)), cause.Otherwise...)
 	return cause
 }
 

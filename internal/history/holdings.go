@@ -132,6 +132,8 @@ func (all Holdings) Emptied() []string {
 func (all Holdings) Doubts() (doubts []string) {
 	for _, s := range all {
 		switch {
+		case s.State == StoreUnreachable && s.lacksCredentials:
+			doubts = append(doubts, "no credentials were found for store "+s.Name+", which may have newer backups")
 		case s.State == StoreUnreachable, s.State == StoreObscured:
 			doubts = append(doubts, DescribeUnreachable(s.Name))
 		case slices.Contains(all.Emptied(), s.Name):
@@ -220,6 +222,8 @@ func WasWrittenBefore(ctx context.Context, s storage.Store, moment time.Time) (b
 type HoldingsSummary struct {
 	// Unseen is why stores could not be compared: each one that is unreachable or empty.
 	Unseen []string
+	// Unlisted is the error of the stores that could not be listed, for [AdviseUnlisted]; or nil.
+	Unlisted error `json:"-"`
 	// Unproven is why the cluster that serves could not be compared with the stores that have answered, or "".
 	Unproven string
 	// Latest is the newest backup of the current line, or nil.

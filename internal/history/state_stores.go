@@ -16,8 +16,8 @@ func (h *History) Holdings() Holdings {
 
 // Summarize returns what the diagnosis needs of the stores.
 func (f *Finder) Summarize(ctx context.Context) HoldingsSummary {
-	facts := HoldingsSummary{Unseen: f.Holdings().Unseen(), Superseded: SupersededClusters(f.Lines),
-		WentBack: storeWentBack(f.Lines)}
+	facts := HoldingsSummary{Unseen: f.Holdings().Unseen(), Unlisted: f.Unlisted(),
+		Superseded: SupersededClusters(f.Lines), WentBack: storeWentBack(f.Lines)}
 	if len(facts.Unseen) > 0 {
 		facts.Queued = f.Backups.Changes().Queue.Ends(ctx)
 	}
