@@ -24,15 +24,12 @@ func (t Target) gatherRound(ctx context.Context, r *Result) (serving bool) {
 		ob.depth = hostsAlways
 	}
 	var unusable error
-	switch {
-	case t.HasNoEndpoints:
+	if t.HasNoEndpoints {
 		r.addUnseen("etcd itself", ", because the configuration has no endpoints")
-	case t.isElsewhere(ctx, r):
-		r.addUnasked(ctx)
-	default:
-		if ob.client, unusable = t.Connect(nil); unusable == nil {
-			defer ob.client.Close()
-		}
+	} else if newest, isElsewhere := t.findElsewhere(ctx, r); isElsewhere {
+		r.addUnasked(newest)
+	} else if ob.client, unusable = t.Connect(nil); unusable == nil {
+		defer ob.client.Close()
 	}
 
 	round, err := ob.Gather(ctx)
@@ -57,33 +54,33 @@ func (t Target) gatherRound(ctx context.Context, r *Result) (serving bool) {
 	return o.Healthy > 0
 }
 
-// isElsewhere reports whether no one has named the endpoint, nothing listens there, and the newest backup shows
-// nothing of this machine. Then the closed port proves no outage.
-func (t Target) isElsewhere(ctx context.Context, r *Result) bool {
+// findElsewhere reports whether no one has named the endpoint, nothing listens there, and the newest backup shows
+// nothing of this machine. Then the closed port proves no outage, and newest is the manifest of that backup.
+func (t Target) findElsewhere(ctx context.Context, r *Result) (newest catalog.Manifest, isElsewhere bool) {
 	if !t.HasDefaultEndpoint || t.Repair != nil {
-		return false
+		return newest, false
 	}
 	if _, err := t.load(ctx, r); err != nil {
-		return false
+		return newest, false
 	}
-	manifest, err := r.History.LatestManifest(ctx)
-	if err != nil || mayRunHere(manifest) {
-		return false
+	newest, err := r.History.LatestManifest(ctx)
+	if err != nil || mayRunHere(newest) {
+		return newest, false
 	}
 
 	client, err := t.Connect(nil)
 	if err != nil {
-		return false
+		return newest, false
 	}
 	defer client.Close()
 	mayListen := func(h etcd.MemberHealth) bool { return etcd.AnswerOf(h.Err) != etcd.AnswerNothingListens }
-	return !slices.ContainsFunc(client.Health(ctx), mayListen)
+	return newest, !slices.ContainsFunc(client.Health(ctx), mayListen)
 }
 
 // addUnasked adds that etcd was not found at the default endpoint. Unless its members have addresses of other machines,
 // it may be a container of this one that has stopped.
-func (r *Result) addUnasked(ctx context.Context) {
-	if manifest, _ := r.History.LatestManifest(ctx); hasRemoteMember(manifest) { // isElsewhere has read it
+func (r *Result) addUnasked(newest catalog.Manifest) {
+	if hasRemoteMember(newest) {
 		r.addUnseen("etcd itself", ", because it runs on other machines; name it with --endpoints")
 		return
 	}
@@ -134,13 +131,14 @@ func (t Target) hasLostMember(ctx context.Context, r *Result) bool {
 	return slices.ContainsFunc(client.Only(healthy).Health(ctx), hasFailed) && ctx.Err() == nil
 }
 
-// including returns a target whose clients also reach the members that a survey has discovered.
+// including returns a target whose clients also reach the members that a survey has discovered, and do not wait again
+// for those that have not responded to it.
 func (t Target) including(o diagnosis.Survey) Target {
 	connect := t.Connect
 	t.Connect = func(endpoints []string) (*etcd.Client, error) {
 		client, err := connect(endpoints)
 		if err == nil && endpoints == nil {
-			client.Include(o.Statuses)
+			client.Adopt(o.Statuses)
 		}
 		return client, err
 	}

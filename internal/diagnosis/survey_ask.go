@@ -16,11 +16,23 @@ import (
 // Ask asks every endpoint of c once. A cluster that is down gives a survey, too. If ctx ends, the survey has the
 // answers so far.
 func Ask(ctx context.Context, c *etcd.Client, now time.Time) Survey {
+	return Survey{Time: now}.askAgain(ctx, c)
+}
+
+// askAgain is [Ask], but keeps the results of the endpoints that were unresponsive, instead of waiting for them again.
+func (o Survey) askAgain(ctx context.Context, c *etcd.Client) Survey {
+	asked := c.Responsive(o.Statuses)
 	var health []etcd.MemberHealth
 	var reading sync.WaitGroup
-	reading.Go(func() { health = c.Health(ctx) }) // at the same time, because members can hang
-	statuses, _ := c.Status(ctx)                  // the error is that of ctx
+	reading.Go(func() { health = asked.Health(ctx) }) // at the same time, because members can hang
+	statuses, _ := asked.Status(ctx)                  // the error is that of ctx
 	reading.Wait()
+	for at, endpoint := range c.Endpoints() {
+		isKept := func(s etcd.MemberStatus) bool { return s.Endpoint == endpoint && s.IsUnresponsive() }
+		if i := slices.IndexFunc(o.Statuses, isKept); i >= 0 {
+			statuses, health = slices.Insert(statuses, at, o.Statuses[i]), slices.Insert(health, at, o.health[i])
+		}
+	}
 
 	var list []etcd.Member
 	var err error
@@ -28,7 +40,7 @@ func Ask(ctx context.Context, c *etcd.Client, now time.Time) Survey {
 	if len(answered) > 0 {
 		list, err = c.Only(answered).Members(ctx) // after an error, the endpoints are counted
 	}
-	o := gather(statuses, health, list, now)
+	o = gather(statuses, health, list, o.Time)
 	o.IsProxied, o.IsCut = errors.Is(err, etcd.ErrProxy), ctx.Err() != nil
 	o.withheld = c.WithheldURLs(list)
 	return o
@@ -59,16 +71,17 @@ func (o Survey) At(endpoints []string) Survey {
 func (o Survey) Complete(ctx context.Context, c *etcd.Client, details Details) Survey {
 	isWhole := o.Healthy == o.Voters && o.Healthy == len(o.Members) && len(o.ClusterIDs) == 1 && !c.HasDropped()
 	if !isWhole && !o.IsCut && c.FollowToMonitor(ctx, o.health) {
-		now := o.Time
+		responsive, now := c.Responsive(o.Statuses), o.Time
 		var reading sync.WaitGroup
-		reading.Go(func() { details = ReadDetails(ctx, c, now) })
-		o = Ask(ctx, c, now)
+		reading.Go(func() { details = ReadDetails(ctx, responsive, now) })
+		o = o.askAgain(ctx, c)
 		reading.Wait()
 	}
 
 	o.ClientCertificate = details.Client
-	for i, p := range details.Peeks {
-		if i >= len(o.Members) || o.Members[i].Endpoint != p.Endpoint {
+	for _, p := range details.Peeks {
+		i := slices.IndexFunc(o.Members, func(m ObservedMember) bool { return m.Endpoint == p.Endpoint })
+		if i < 0 {
 			continue
 		}
 		m := &o.Members[i]

@@ -48,9 +48,10 @@ func (c *Client) FollowToMonitor(ctx context.Context, health []MemberHealth) boo
 	return !slices.Equal(before, c.endpoints)
 }
 
-// Include adds the discovered endpoints that have responded to another client. all is its result of [Client.Status].
-func (c *Client) Include(all []MemberStatus) {
-	endpoints := c.activeTyped()
+// Adopt takes over what another client has found; all is its result of [Client.Status]. Adopt adds the discovered
+// endpoints that have responded, and drops the unresponsive ones, unless no other is left.
+func (c *Client) Adopt(all []MemberStatus) {
+	endpoints := c.Responsive(all).activeTyped()
 	for _, s := range all {
 		if s.IsDiscovered && s.Err == nil {
 			endpoints = c.appendDiscovered(endpoints, s.Endpoint, identity{s.ClusterID, s.MemberID})

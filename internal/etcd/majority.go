@@ -10,6 +10,15 @@ func (c *Client) Only(members []MemberStatus) *Client {
 	return c.with(slices.DeleteFunc(slices.Clone(c.endpoints), isOther)...)
 }
 
+// Responsive returns a client without the endpoints that are unresponsive in all, a result of [Client.Status]. It
+// shares the connections of c, and must not be closed.
+func (c *Client) Responsive(all []MemberStatus) *Client {
+	isUnresponsive := func(e *endpoint) bool {
+		return slices.ContainsFunc(all, func(s MemberStatus) bool { return s.Endpoint == e.name && s.IsUnresponsive() })
+	}
+	return c.with(slices.DeleteFunc(slices.Clone(c.endpoints), isUnresponsive)...)
+}
+
 // with returns a client for some endpoints of c. It must not be closed.
 func (c *Client) with(endpoints ...*endpoint) *Client {
 	return &Client{options: c.options, typed: c.typed, endpoints: endpoints}

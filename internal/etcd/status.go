@@ -79,6 +79,12 @@ func (s MemberStatus) KnowsNoSpace() bool {
 	return slices.ContainsFunc(s.Alarms, func(a Alarm) bool { return a.Type == AlarmNoSpace })
 }
 
+// IsUnresponsive reports whether the request has failed without any response, so that a further one would wait again. A
+// closed port and a rejected certificate are responses.
+func (s MemberStatus) IsUnresponsive() bool {
+	return errors.Is(s.Err, ErrUnreachable) && !errors.Is(s.Err, ErrTLS) && AnswerOf(s.Err) == AnswerUnknown
+}
+
 // IsLeader reports whether the member regards itself as the leader.
 func (s MemberStatus) IsLeader() bool { return s.Leader != 0 && s.Leader == s.MemberID }
 
