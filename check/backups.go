@@ -9,6 +9,7 @@ import (
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/diagnosis"
+	"github.com/requorum/requorum/internal/etcd"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
 	"github.com/requorum/requorum/internal/progress"
@@ -39,7 +40,7 @@ func (t Target) checkBackups(ctx context.Context, r *Result) (refusals []message
 	}
 	f, v := t.examineBackups(ctx, repo, finder, r)
 	if !t.repairsOutage(r) {
-		reading.Go(func() { runs.readiness, runs.readinessErr = t.readReadiness(ctx, repo, finder.History, v) })
+		reading.Go(func() { runs.readiness, runs.readinessErr = t.readReadiness(ctx, repo, finder.History, v, r.Survey) })
 	}
 
 	// Complete what is known of the stores, and compare it with the objectives.
@@ -243,13 +244,24 @@ func (t Target) readNewest(ctx context.Context, f *backupFacts, newest catalog.S
 }
 
 // readReadiness returns the last answer to whether a restore would work; see [Target.LastReadiness].
-func (t Target) readReadiness(ctx context.Context, repo *repository.Repository, h *history.History, v backupVerdict) (
-	*diagnosis.Readiness, error) {
+func (t Target) readReadiness(ctx context.Context, repo *repository.Repository, h *history.History, v backupVerdict,
+	o diagnosis.Survey) (*diagnosis.Readiness, error) {
 	probe := diagnosis.ReadinessProbe{Repository: repo, History: h}
 	if v.trustsMemberList {
 		probe = t.ReadinessProbe(ctx, repo, h)
+		probe.Discovered = findDiscovered(o)
 	}
 	return t.LastReadiness(ctx, probe)
+}
+
+// findDiscovered returns the endpoints that serve, or nil if a configured one is among them.
+func findDiscovered(o diagnosis.Survey) []string {
+	serving := o.ServingEndpoints()
+	isConfigured := func(s etcd.MemberStatus) bool { return !s.IsDiscovered && slices.Contains(serving, s.Endpoint) }
+	if slices.ContainsFunc(o.Statuses, isConfigured) {
+		return nil
+	}
+	return serving
 }
 
 // describeUncompared returns why a cluster that serves is not known to continue the backups that were found, or "".

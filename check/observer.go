@@ -64,6 +64,7 @@ func (ob *Observer) Gather(ctx context.Context) (Round, error) {
 		return Round{}, context.Cause(ctx)
 	}
 
+	ob.round.HasConfigFile = ob.target.HasConfigFile
 	ob.recallMembers(ctx, &o)
 	ob.round.Survey, ob.round.FellFrom = o, ob.findFall(ctx, o)
 	ob.readAnnouncements(ctx, before)

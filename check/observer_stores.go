@@ -39,7 +39,13 @@ const (
 func (ob *Observer) recallMembers(ctx context.Context, o *diagnosis.Survey) {
 	r, t := &ob.round, ob.target
 	if o.Answered() {
-		r.AreEndpointsUnproven, r.OtherURLs = false, nil
+		var urls []string
+		for _, m := range o.Listed {
+			if !m.IsLearner {
+				urls = append(urls, m.ClientURLs...)
+			}
+		}
+		r.AreEndpointsUnproven, r.OtherURLs, r.VoterURLs = false, nil, t.chooseVoterURLs(*o, urls)
 	}
 	if known := r.Survey.Voters; known > 0 || len(o.Members) == 0 || o.Answered() {
 		o.Recall(known)
@@ -59,20 +65,30 @@ func (ob *Observer) recallMembers(ctx context.Context, o *diagnosis.Survey) {
 	}
 	voters := slices.DeleteFunc(slices.Clone(manifest.Members), func(m catalog.Member) bool { return m.Learner })
 	o.Recall(len(voters))
-	if !r.AreEndpointsUnproven || !t.HasConfigFile || t.Repair != nil || manifest.Member == nil {
-		return
-	}
 
 	var urls []string
 	for _, m := range voters {
 		urls = append(urls, m.ClientURLs...)
 	}
+	r.VoterURLs = t.chooseVoterURLs(*o, urls)
 	mayBeMember := func(m diagnosis.ObservedMember) bool {
 		return slices.ContainsFunc(urls, func(u string) bool { return mayBeAlias(m.Endpoint, u) })
 	}
-	if !slices.ContainsFunc(o.Members, mayBeMember) {
+	namesOthers := r.AreEndpointsUnproven && manifest.Member != nil && !slices.ContainsFunc(o.Members, mayBeMember)
+	if namesOthers && t.Repair == nil {
 		r.OtherURLs = urls
 	}
+}
+
+// chooseVoterURLs returns [Round].VoterURLs. It returns nil if the advice for the cluster needs no endpoints, and if
+// the URLs cannot lead to all voters, as when each advertises localhost.
+func (t Target) chooseVoterURLs(o diagnosis.Survey, urls []string) []string {
+	hasOtherAdvice := t.Restorer != nil || t.Repair != nil || t.Distribution != "" || t.IsRepairedOnNode || t.IsStatefulSet
+	urls = slices.Compact(slices.Sorted(slices.Values(urls)))
+	if hasOtherAdvice || o.Unasked == 0 || len(urls) < o.Voters {
+		return nil
+	}
+	return urls
 }
 
 // mayBeAlias reports whether two URLs may lead to one server: they have the same port, and the same host or one that is

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/decide"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/message"
@@ -23,9 +24,13 @@ type Round struct {
 	FellFrom int64
 
 	// AreEndpointsUnproven means that no endpoint has ever answered, and that the newest backup names none of them.
-	// OtherURLs are the client URLs in that backup, if a configuration without members has these endpoints.
+	// OtherURLs are the client URLs in that backup, if no members are configured, and no endpoint can lead to one.
 	AreEndpointsUnproven bool
 	OtherURLs            []string
+	// VoterURLs are the client URLs of all voters, if some have no endpoint, and no members are configured.
+	VoterURLs []string
+
+	HasConfigFile bool // see [Target]
 }
 
 // A Comparison is how a cluster related to its backups when both were last compared.
@@ -62,7 +67,7 @@ func (r Round) judge(t Thresholds, raised func(name message.Code, subject string
 	if len(r.Survey.Members) > 0 {
 		j.Proven = JudgeHistory(j.Diagnosis)
 		j.Observed, j.Excused = r.excuse(judgeMembers(j.Diagnosis, r.Survey, t, raised))
-		r.doubtEndpoints(j.Observed)
+		r.doubtEndpoints(j.Observed, j.Diagnosis.Quorum)
 	}
 	if fork := r.Comparison.Fork; fork != nil {
 		j.Proven = append(j.Proven, DescribeFork(r.Facts.Cluster, fork))
@@ -73,26 +78,54 @@ func (r Round) judge(t Thresholds, raised func(name message.Code, subject string
 	return j
 }
 
-// doubtEndpoints corrects the findings of closed ports that may not be those of the cluster. They prove no outage.
-func (r Round) doubtEndpoints(found []message.Finding) {
-	if len(r.OtherURLs) == 0 || r.Facts.Hold != nil {
+// doubtEndpoints corrects the findings of endpoints that do not show the cluster: they may be those of former members,
+// or the voters without an endpoint may have a quorum. That proves no loss, so the only advice is to ask the voters.
+func (r Round) doubtEndpoints(found []message.Finding, quorum decide.Quorum) {
+	if quorum != decide.QuorumUnknown || r.Facts.Hold != nil {
 		return
 	}
-	urls := message.SafeLine(strings.Join(r.OtherURLs, ","))
-	update := message.Run("config update", r.Facts.Cluster).With(message.Flag{Name: "--endpoints", Value: urls}).
-		OnlyIf("these are the present members")
+	areFormer := len(r.OtherURLs) > 0
 	for i := range found {
-		f := &found[i]
-		if f.Name == ProblemQuorum {
-			f.Severity = message.UnknownSeverity
-			f.What = "no endpoint responds, and the newest backup is from other members: " + urls
-		}
-		if f.Name == ProblemQuorum || f.Name == ProblemMemberDown {
+		switch f := &found[i]; {
+		case areFormer && f.Name == ProblemQuorum:
+			f.Severity, f.IsRemedy = message.UnknownSeverity, false
+			f.What = "no endpoint responds, and the newest backup is from other members: " + joinURLs(r.OtherURLs)
+			f.Advise(r.offerOtherURLs())
+		case areFormer && f.Name == ProblemMemberDown:
 			f.IsRemedy = false
-			f.Advise(update)
+			f.Advise(r.offerOtherURLs())
+		case len(r.VoterURLs) > 0 && f.Name == ProblemQuorum:
+			f.IsRemedy = false
+			f.Advise(r.offerVoterURLs())
 		}
 	}
 }
+
+// offerOtherURLs returns the choice to replace the endpoints of former members.
+func (r Round) offerOtherURLs() message.Choice {
+	verb := "check"
+	if r.HasConfigFile {
+		verb = "config update"
+	}
+	return r.runAt(verb, r.OtherURLs).OnlyIf("these are the present members")
+}
+
+// offerVoterURLs returns the choice to ask every voter. It must also work in an outage, which config update does not.
+func (r Round) offerVoterURLs() message.Choice {
+	if r.HasConfigFile {
+		return message.Run("check", r.Facts.Cluster).
+			After("put all members into endpoints in the configuration (" + joinURLs(r.VoterURLs) + ")")
+	}
+	return r.runAt("check", r.VoterURLs).OnlyIf("these are the present members")
+}
+
+// runAt returns the choice to run a command with other endpoints.
+func (r Round) runAt(verb string, urls []string) message.Choice {
+	return message.Run(verb, r.Facts.Cluster).Inheriting(message.NoEndpoints).
+		With(message.Flag{Name: "--endpoints", Value: joinURLs(urls)})
+}
+
+func joinURLs(urls []string) string { return message.SafeLine(strings.Join(urls, ",")) }
 
 // IsInMaintenance reports whether announced maintenance lasts at the time of the round.
 func (r Round) IsInMaintenance() bool { return r.Survey.Time.Before(r.Maintenance) }

@@ -15,8 +15,8 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
-// A closed default endpoint is an outage on the machine that has taken the backups, and proves none on a laptop.
-// This member advertises loopback, so it could also be a container there.
+// On the machine that has taken the backups, a closed default endpoint leads to their member. It proves no outage on a
+// laptop. This member advertises loopback, so it could also be a container there.
 func TestCheckOfAStoreOnAnotherMachine(t *testing.T) {
 	t.Parallel()
 	need.Root(t)
@@ -29,8 +29,9 @@ func TestCheckOfAStoreOnAnotherMachine(t *testing.T) {
 			"--store", s.storeDir(), "--spool-dir", s.spool, "--allow-tmpfs-spool")
 	}
 
-	checkAfter("true").Exits(t, checkCritical)
-	r := checkAfter("hostname laptop").Exits(t, checkUnknown, "etcd was not asked, last backup")
+	r := checkAfter("true").Exits(t, checkUnknown, "--endpoints "+s.endpoints[0]) // it has another port
+	mustLack(t, r, "requorum restore")
+	r = checkAfter("hostname laptop").Exits(t, checkUnknown, "etcd was not asked, last backup")
 	mustLack(t, r, "requorum restore", "is stopped")
 }
 

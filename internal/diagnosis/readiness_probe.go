@@ -34,6 +34,8 @@ type ReadinessProbe struct {
 	History    *history.History // just loaded from Repository
 	Configured []history.Member // empty for a cluster that is only backed up
 	Listed     []etcd.Member    // by the running cluster; empty if unknown
+	// Discovered are the endpoints at which the cluster serves, if none of them is configured.
+	Discovered []string
 }
 
 // AddTo adds all findings to the result of a new attempt.
@@ -97,7 +99,13 @@ func (g ReadinessProbe) compareMembers(ctx context.Context, name string) []messa
 	}
 	f := message.Finding{Name: MembersCheck, Severity: message.Critical, What: strings.Join(differences, "; ")}
 	choices := []message.Choice{message.Run("config update", name)}
+	if len(g.Discovered) > 0 { // config update asks only the configured endpoints
+		choices[0] = choices[0].With(message.Flag{Name: "--endpoints", Value: strings.Join(g.Discovered, ",")})
+	}
 	switch repair := message.Run("repair", name); {
+	case len(found) == 0:
+		choices = []message.Choice{choices[0].With(message.Switch("--other-cluster")).OnlyIf("all members were replaced"),
+			repair.OnlyIf("the configuration has the right members")}
 	case unconfigured == 0:
 		choices = []message.Choice{choices[0].OnlyIf("it has left for good"), repair.OnlyIf("it is to be a member again")}
 	case unconfigured < len(differences):
