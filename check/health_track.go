@@ -93,6 +93,22 @@ func NewTracker(name string, t Thresholds) *Tracker {
 	return &Tracker{name: name, thresholds: t, known: map[problemKey]*trackedProblem{}}
 }
 
+// ExposedSince returns since when no more members may fail outside of maintenance, or zero.
+func (t *Tracker) ExposedSince() time.Time {
+	if s := t.known[problemKey{name: ProblemQuorum}]; s != nil {
+		return s.exposedSince
+	}
+	return time.Time{}
+}
+
+// Resume makes a new tracker count from the [Tracker.ExposedSince] of the tracker that it replaces, unless its first
+// round shows that the redundancy is back.
+func (t *Tracker) Resume(exposedSince time.Time) {
+	if key := (problemKey{name: ProblemQuorum}); !exposedSince.IsZero() {
+		t.known[key], t.order = &trackedProblem{since: exposedSince, exposedSince: exposedSince}, []problemKey{key}
+	}
+}
+
 // Replace makes a new cluster id in o no problem if isRestored reports that requorum has given it to the cluster.
 // If that is unknown because of an error, the new id is judged by a later observation, at the latest after
 // originTimeout.

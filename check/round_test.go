@@ -134,7 +134,7 @@ func TestPresentProblemsAreThoseOfTheLastRound(t *testing.T) {
 
 func TestClosedPortsOfFormerMembersProveNoOutage(t *testing.T) {
 	r := roundOf(members("stopped", "stopped", "stopped"))
-	r.OtherURLs = []string{"http://4", "http://5", "http://6"}
+	r.OtherURLs, r.HasConfigFile = []string{"http://4", "http://5", "http://6"}, true
 	j := r.Judge(usual)
 	if j.Diagnosis.Quorum != decide.QuorumUnknown || WorstSeverity(j.Observed) != message.UnknownSeverity {
 		t.Errorf("the quorum is %q: %s", j.Diagnosis.Quorum, said(j.Observed))
@@ -195,6 +195,58 @@ func TestAliasOfAMemberIsNoFormerMember(t *testing.T) {
 	} {
 		if got := mayBeAlias(endpoint, "http://192.0.2.1:2379"); got != want {
 			t.Errorf("%s: %t", endpoint, got)
+		}
+	}
+}
+
+// The voters without an endpoint may serve, so nothing is offered but to ask them.
+func TestOneClosedEndpointOfThreeProvesNoLoss(t *testing.T) {
+	urls := []string{"http://1", "http://2", "http://3"}
+	for name, tc := range map[string]struct {
+		target     Target
+		answers    []string
+		advertised []string
+		want       string
+	}{
+		"by flags":         {Target{}, []string{"stopped"}, urls, "check dcs --endpoints http://1,http://2,http://3"},
+		"without a leader": {Target{}, []string{"alone"}, urls, "check dcs --endpoints http://1,http://2,http://3"},
+		"with a file":      {Target{HasConfigFile: true}, []string{"stopped"}, urls, "configuration (http://1,http://2"},
+		"two are closed":   {Target{}, []string{"stopped", "stopped"}, urls, "requorum restore"},
+		"all have one URL": {Target{}, []string{"stopped"}, slices.Repeat(urls[:1], 3), "requorum restore"},
+		"all were asked":   {Target{}, []string{"hung", "hung", "hung"}, urls, "requorum restore"},
+	} {
+		o := members(tc.answers...)
+		o.Members, o.Healthy, o.Unasked = o.Members[:len(tc.answers)], 0, 3-len(tc.answers)
+		o.Hosts.Hosts.Access = diagnosis.NoMembers
+		r := roundOf(o)
+		r.HasConfigFile, r.VoterURLs = tc.target.HasConfigFile, tc.target.chooseVoterURLs(o, tc.advertised)
+
+		advice := ""
+		for _, f := range r.Judge(usual).Observed {
+			advice += f.Advice + "\n"
+		}
+		if !contains(advice, tc.want) || contains(advice, "requorum restore") != (tc.want == "requorum restore") {
+			t.Errorf("%s: %s", name, advice)
+		}
+	}
+}
+
+func TestHourWithoutRedundancyOutlastsItsTracker(t *testing.T) {
+	limits := usual
+	limits.Reboot = 5 * time.Minute
+	for name, tc := range map[string]struct {
+		first diagnosis.Survey // of the new tracker
+		want  message.Severity
+	}{
+		"still down": {three(down(2)), message.Critical},
+		"back":       {three(nil), ""},
+	} {
+		old, next := NewTracker("dcs", limits), NewTracker("dcs", limits)
+		old.Add(roundAt(0, 0, three(down(2))))
+		next.Resume(old.ExposedSince())
+		next.Add(roundAt(59*time.Minute, 0, tc.first))
+		if got := severityOf(next.Add(roundAt(time.Hour, 0, three(down(2)))), ProblemQuorum); got != tc.want {
+			t.Errorf("%s: %q, want %q", name, got, tc.want)
 		}
 	}
 }

@@ -99,7 +99,7 @@ func BenchmarkFleet(b *testing.B) {
 	for i, repo := range repos {
 		all[i] = clusterJobs{Name: repo.Cluster(), Repository: repo, Interval: 15 * time.Second, Timeout: time.Minute,
 			Jitter: time.Minute, Deadline: time.Hour,
-			Watch: func() (Watcher, func(), error) { return &eye{}, func() {}, nil },
+			Watch: func(Observation) (Watcher, func(), error) { return &eye{}, func() {}, nil },
 			Jobs:  map[Kind]job{KindSnapshot: {Schedule: schedule, Record: "backup", Work: work(repo)}}}
 	}
 	events := &starts{all: map[string][]jobRun{}}

@@ -67,7 +67,7 @@ func (l *timeline) play(t *testing.T) {
 		})
 	}
 	e.service.Run(ctx, []clusterJobs{{Name: "dcs", Repository: repo, Interval: 15 * time.Second, Timeout: time.Minute,
-		Watch: func() (Watcher, func(), error) { return l, func() {}, nil }}})
+		Watch: func(Observation) (Watcher, func(), error) { return l, func() {}, nil }}})
 	sending.Wait()
 }
 

@@ -52,7 +52,7 @@ func (a api) clusterPage(w http.ResponseWriter, r *http.Request) {
 	v.Card = s.detailedCard(c.Name)
 	v.Card.Timeline = v.Card.Timeline.choose(r.URL.Query(), a.Service.options.Complete)
 	if stored := cr.current().Stored; stored != nil {
-		v.Stored, v.HasAllRecords = *stored, stored.ListedRecords().Covers(s.Now.Add(-week))
+		v.Stored, v.HasAllRecords = *stored, stored.hasRecords
 		if s.Now.Sub(stored.At) > retryInterval { // the next refresh shows what people have done by hand
 			signal(cr.listNow)
 		}

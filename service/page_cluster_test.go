@@ -51,7 +51,7 @@ func TestPagesBeginWithState(t *testing.T) {
 		var w presetWatcher
 		s, _, stop := serve(t, serviceOptions{}, clusterJobs{Name: "dcs", Repository: memoryRepository(t, "dcs"),
 			Interval: time.Second, Timeout: time.Second,
-			Watch: func() (Watcher, func(), error) { return &w, func() {}, nil }})
+			Watch: func(Observation) (Watcher, func(), error) { return &w, func() {}, nil }})
 		defer stop()
 		observe := func(o *Observation, words ...string) {
 			t.Helper()

@@ -91,7 +91,7 @@ func (s *Stored) cannotList(stores []string) bool {
 // after it is not reported, because the outage is. Neither is a run that found no member, if the cluster is reported as
 // down.
 func (cr *clusterRunner) reportRuns(c clusterJobs, stored *Stored, now time.Time) {
-	down := cr.isDown()
+	down := cr.lastObservation().Down
 	for _, kind := range kinds {
 		cr.service.problems.withSource(cr.name, runSource(kind), func(s *sourceProblems) {
 			if s.run == nil {

@@ -70,7 +70,7 @@ func (cr *clusterRunner) watch(ctx context.Context, stop <-chan struct{}, c clus
 
 // ConfirmOutage is [service.ObserveAgain] for a cluster that is reported as down.
 func (s *service) ConfirmOutage(ctx context.Context, cluster string) {
-	if cr, err := s.unit(cluster); err == nil && cr.isDown() {
+	if cr, err := s.unit(cluster); err == nil && cr.lastObservation().Down {
 		s.ObserveAgain(ctx, cluster)
 	}
 }
@@ -93,10 +93,10 @@ func (s *service) ObserveAgain(ctx context.Context, cluster string) {
 	}
 }
 
-func (cr *clusterRunner) isDown() bool {
+func (cr *clusterRunner) lastObservation() Observation {
 	cr.mu.Lock()
 	defer cr.mu.Unlock()
-	return cr.seen.Down
+	return cr.seen
 }
 
 // The sources of the problems that watch finds.
@@ -110,7 +110,7 @@ const (
 func (cr *clusterRunner) openWatcher(ctx context.Context, stop <-chan struct{}, c clusterJobs, term int,
 ) (Watcher, func()) {
 	for {
-		watcher, closeWatcher, err := c.Watch()
+		watcher, closeWatcher, err := c.Watch(cr.lastObservation())
 		if err == nil {
 			return watcher, closeWatcher
 		}

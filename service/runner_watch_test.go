@@ -226,7 +226,7 @@ func TestLooksThatTakeLong(t *testing.T) {
 		slow := &eye{problems: []message.Finding{{Name: "quorum", Severity: message.Critical, What: "two of three hang"}}}
 		watch := func(w Watcher) clusterJobs {
 			return clusterJobs{Name: "dcs", Repository: memoryRepository(t, "dcs"), Interval: 5 * time.Second,
-				Timeout: 20 * time.Second, Watch: func() (Watcher, func(), error) { return w, func() {}, nil }}
+				Timeout: 20 * time.Second, Watch: func(Observation) (Watcher, func(), error) { return w, func() {}, nil }}
 		}
 		_, j, stop := serve(t, serviceOptions{}, watch(delayed{slow}))
 		time.Sleep(15 * time.Second)
@@ -350,7 +350,7 @@ func TestReloadKeepsProblems(t *testing.T) {
 		with := func(settings string, w Watcher) clusterJobs {
 			return clusterJobs{Name: "dcs", Settings: settings, Repository: memoryRepository(t, "dcs"),
 				Interval: 15 * time.Second, Timeout: time.Minute,
-				Watch: func() (Watcher, func(), error) { return w, func() {}, nil }}
+				Watch: func(Observation) (Watcher, func(), error) { return w, func() {}, nil }}
 		}
 		s, j, stop := serve(t, serviceOptions{}, with("1", &eye{problems: []message.Finding{down}}))
 		defer stop()
@@ -449,7 +449,7 @@ func TestBackupsOfAClusterThatIsDown(t *testing.T) {
 				w := &eye{}
 				_, j, stop := serve(t, serviceOptions{}, clusterJobs{Name: "dcs", Repository: memoryRepository(t, "dcs"),
 					Interval: 15 * time.Second, Timeout: time.Minute,
-					Watch: func() (Watcher, func(), error) { return w, func() {}, nil },
+					Watch: func(Observation) (Watcher, func(), error) { return w, func() {}, nil },
 					Jobs: map[Kind]job{KindSnapshot: {Schedule: every(t, "*/10 * * * *"),
 						Work: func(context.Context, *slog.Logger, string) (JobReport, error) {
 							return JobReport{}, errSilent
@@ -466,4 +466,30 @@ func TestBackupsOfAClusterThatIsDown(t *testing.T) {
 			})
 		})
 	}
+}
+
+// watcherFunc is a [Watcher] that never fails.
+type watcherFunc func() Observation
+
+func (f watcherFunc) Observe(context.Context) (Observation, error) { return f(), nil }
+
+func TestReloadContinuesTheHourWithoutRedundancy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		exposed, resumed := time.Now(), make(chan time.Time, 2)
+		with := func(settings string) clusterJobs {
+			return clusterJobs{Name: "dcs", Settings: settings, Repository: memoryRepository(t, "dcs"),
+				Interval: 15 * time.Second, Timeout: time.Minute,
+				Watch: func(last Observation) (Watcher, func(), error) {
+					resumed <- last.ExposedSince
+					return watcherFunc(func() Observation { return Observation{ExposedSince: exposed} }), func() {}, nil
+				}}
+		}
+		s, _, stop := serve(t, serviceOptions{}, with("1"))
+		defer stop()
+		time.Sleep(time.Minute)
+		s.Apply([]clusterJobs{with("2")})
+		if first, second := <-resumed, <-resumed; !first.IsZero() || !second.Equal(exposed) {
+			t.Errorf("the watchers count from %v and %v, want zero and %v", first, second, exposed)
+		}
+	})
 }

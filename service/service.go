@@ -54,8 +54,9 @@ type clusterJobs struct {
 	Jitter     time.Duration // the maximum delay of a run
 	Deadline   time.Duration // of each run
 
-	// Watch opens a watcher, which is closed by the function. nil: the cluster is not watched.
-	Watch    func() (Watcher, func(), error)
+	// Watch opens a watcher, which is closed by the function. last is the last observation of this term, or zero. nil:
+	// the cluster is not watched.
+	Watch    func(last Observation) (Watcher, func(), error)
 	Interval time.Duration // between observations
 	Timeout  time.Duration // the timeout of one observation; longer than Interval if members hang
 

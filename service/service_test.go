@@ -796,7 +796,7 @@ func TestWatching(t *testing.T) {
 		e := &eye{problems: []message.Finding{{Name: "quorum", Severity: message.Critical, What: "one more and it is gone"}}}
 		var closed atomic.Int32
 		c := clusterJobs{Name: "dcs", Repository: repo, Interval: 15 * time.Second, Timeout: time.Minute,
-			Watch: func() (Watcher, func(), error) { return e, func() { closed.Add(1) }, nil },
+			Watch: func(Observation) (Watcher, func(), error) { return e, func() { closed.Add(1) }, nil },
 			Judge: func(_ time.Time, s Stored) []message.Finding {
 				if len(s.Snaps) == 0 {
 					return []message.Finding{{Name: "rpo", Severity: message.Critical, What: "there is no backup"}}
@@ -842,7 +842,7 @@ func TestWatchingBeginsLate(t *testing.T) {
 		var tries atomic.Int32
 		_, j, stop := serve(t, serviceOptions{}, clusterJobs{Name: "dcs", Repository: memoryRepository(t, "dcs"),
 			Interval: 15 * time.Second, Timeout: time.Minute,
-			Watch: func() (Watcher, func(), error) {
+			Watch: func(Observation) (Watcher, func(), error) {
 				if tries.Add(1) <= 3 {
 					return nil, nil, errors.New("backup.pem is not there")
 				}

@@ -299,6 +299,9 @@ type Observation struct {
 	// Down reports that one of Problems is that the cluster does not serve, or may not: no backup can be taken.
 	Down bool
 
+	// ExposedSince is [check.Tracker.ExposedSince], for the watcher that follows a reload.
+	ExposedSince time.Time
+
 	// NeedsBackup reports that a restore would miss something about the cluster until the next backup.
 	NeedsBackup bool
 

@@ -57,7 +57,7 @@ type watcher struct {
 }
 
 // watch returns a watcher of the cluster and its agents, and the function that closes it.
-func (cw clusterWork) watch() (Watcher, func(), error) {
+func (cw clusterWork) watch(last Observation) (Watcher, func(), error) {
 	name := cw.Config.Name
 	client, err := cw.Check.Connect(nil)
 	if err != nil {
@@ -79,6 +79,7 @@ func (cw clusterWork) watch() (Watcher, func(), error) {
 			cw.events.metrics.Observed(name, o)
 			cw.Observed(o)
 		}}
+	w.tracker.Resume(last.ExposedSince)
 	series := cw.series()
 	series.MayRun = w.runs.needsHolds
 	w.observer = check.NewObserver(cw.Check, client, series)
@@ -137,6 +138,7 @@ func (w *watcher) Observe(ctx context.Context) (Observation, error) {
 		}
 	}
 	out.Present = findOutdated(out.Problems, serviceProblems(w.name, w.tracker.Present()))
+	out.ExposedSince = w.tracker.ExposedSince()
 	out.Accepted = func() { w.accepted(o) }
 	w.runs.update(&out, now)
 	if o.Answered() && len(o.ClusterIDs) == 1 { // endpoints of several clusters have no common history

@@ -55,13 +55,14 @@ func TestLostQuorumDuringRestore(t *testing.T) {
 		Config: &config.Cluster{Name: "dcs"}, Check: target, Repository: repo,
 		leaderless: new(atomic.Pointer[[]message.Finding]), wentBack: new(atomic.Bool),
 		Agents: func() ([]agents.Configured, error) { return nil, nil }}
+	exposed := time.Now().Add(-time.Minute) // by the watcher before a reload
 	advice := func() (byCheck, byServe string) {
 		t.Helper()
 		c, err := check.Run(t.Context(), target, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		w, closeWatcher, err := work.watch()
+		w, closeWatcher, err := work.watch(Observation{ExposedSince: exposed})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -70,8 +71,8 @@ func TestLostQuorumDuringRestore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if o.Quorum != decide.QuorumNo {
-			t.Errorf("the page gets the quorum %q", o.Quorum)
+		if o.Quorum != decide.QuorumNo || !o.ExposedSince.Equal(exposed) {
+			t.Errorf("the page gets the quorum %q, without redundancy since %v", o.Quorum, o.ExposedSince)
 		}
 		i := slices.IndexFunc(c.Problems, func(p message.Finding) bool { return p.Name == check.ProblemQuorum })
 		j := slices.IndexFunc(o.Problems, func(p message.Finding) bool { return p.Name == check.ProblemQuorum })
