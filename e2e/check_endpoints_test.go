@@ -46,7 +46,7 @@ func TestCheckAfterAllMembersWereReplaced(t *testing.T) {
 	s := newPlainSite(t, "")
 	old := s.Members[0]
 	id, added := old.ID(t), s.AddMember(t)
-	s.backup() // remembers the new member
+	s.run("check").Exits(t, checkCritical, "2 of 2 members healthy") // there is no backup; it remembers the new member
 	client := s.Client(t, added.ClientURL)
 	until(t, "the removal of "+old.Name, func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
