@@ -18,7 +18,8 @@ import (
 func TestAdviceNamesMissingCredentials(t *testing.T) {
 	missing := &storage.Error{Op: "list", Store: "s3://backups", Kind: storage.ErrNoCredentials, Advice: "set the key"}
 	store := storagetest.Break(memory.New(nil), storagetest.Faults{List: func(string, string) error { return missing }})
-	repo, err := repository.New(repository.Options{Cluster: "dcs", Stores: []repository.Named{{Name: "main", Store: store}}})
+	repo, err := repository.New(repository.Options{Cluster: "dcs",
+		Stores: []repository.Named{{Name: "main", Store: store}}})
 	if err != nil {
 		t.Fatal(err)
 	}
