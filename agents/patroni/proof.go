@@ -358,7 +358,7 @@ func (p *proof) addSlotsStep(next string) string {
 	if next != "" {
 		next += ". Later: "
 	}
-	return next + "ignore_slots is set, so an unused replication slot can fill the disk: " + p.now.scope.adviseSlots()
+	return next + "Patroni keeps all replication slots, so an unused one can fill the disk: " + p.now.scope.adviseSlots()
 }
 
 // addStoredLoss adds a loss that the stored positions show to a verdict that is not compared with the gate's answers.

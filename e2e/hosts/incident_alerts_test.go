@@ -18,6 +18,8 @@ var (
 	emptyAlert  = pager.Outage{Problem: "went_back", Before: "quorum"}
 	spaceAlert  = pager.Outage{Problem: "no_space"}
 	goneAlert   = pager.Outage{Problem: "quorum", Left: []string{"restore_verdict", "not_ready"}}
+	// Until it is reloaded, the service has the old endpoints, and rightly warns of them.
+	movedAlert = pager.Outage{Problem: "quorum", Left: []string{"unasked"}}
 )
 
 // startPager lets the pager listen at the desk, and returns its URL.
@@ -40,4 +42,10 @@ func (s *scene) alerts() string {
 	return body
 }
 
-func (s *scene) reloadService() { s.shell("systemctl reload requorum", s.all[0]) }
+func (s *scene) reloadService() {
+	s.shell("systemctl reload requorum", s.all[0])
+	until(s.t, "the service to use the new endpoints", func() bool {
+		open := s.alerts()
+		return open != "" && !strings.Contains(open, `"unasked"`)
+	})
+}

@@ -82,7 +82,7 @@ var incidents = []incident{
 	{row: 11, name: "keys deleted", members: 1, isInCI: true, happen: (*scene).deleteKeys,
 		cause: `deleted below "/app/`, check: "requorum repair dcs", alert: pager.Outage{Problem: "deletion"}},
 	{row: 12, name: "addresses changed", happen: (*scene).changeAddresses, cause: "the addresses have changed",
-		finish: (*scene).reloadService, alert: quorumAlert},
+		finish: (*scene).reloadService, alert: movedAlert},
 	{row: 13, name: "peer certificate", prepare: (*scene).securePeers, happen: (*scene).expirePeers,
 		cause: peerCertificate + ": the certificate of CN=peer expired", code: command.ExitError,
 		alert: pager.Outage{Problem: "quorum", Left: []string{"certificate"}}},
