@@ -131,15 +131,20 @@ func (d *detector) movePeaks(s step, before int64) {
 	}
 }
 
-// beginFall adds a fall if a step completes a mass deletion. Stray deletions that a pause separates from it are left
-// out, because the state before them would lack the writes since.
+// beginFall adds a fall if a step completes a mass deletion. Stray or routine deletions that a pause separates from it
+// are left out, because the state before them would lack the writes since. Deletions are routine if each is small, most
+// revisions among them are other writes, and the rest is a mass deletion without them.
 func (d *detector) beginFall(s step) bool {
 	top, first := d.peaks[0].Keys, 0
 	if !history.LossOfKeys(top, s.Keys).IsMass() {
 		return false
 	}
-	for i := 1; i < len(d.peaks) && isStray(top-d.peaks[i].Keys, top-s.Keys); i++ {
-		if pause := d.peaks[i].Revision - d.peaks[i-1].Revision; pause > s.Revision-d.peaks[i].Revision {
+	for i := 1; i < len(d.peaks) && isStray(d.peaks[i-1].Keys-d.peaks[i].Keys, top-s.Keys); i++ {
+		previous, p := d.peaks[i-1], d.peaks[i]
+		followsPause := p.Revision-previous.Revision > s.Revision-p.Revision
+		earlier := top - p.Keys
+		areRoutine := 2*earlier < previous.Revision-d.peaks[0].Revision && history.LossOfKeys(p.Keys, s.Keys).IsMass()
+		if followsPause && (isStray(earlier, top-s.Keys) || areRoutine) {
 			first = i
 		}
 	}

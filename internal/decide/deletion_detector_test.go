@@ -2,6 +2,7 @@ package decide
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +24,11 @@ var (
 	updates = work{50, 0, "", time.Second}
 	anHour  = work{1, 0, "", time.Hour}
 )
+
+// routine returns single deletions between updates.
+func routine(keys int) []work {
+	return slices.Repeat([]work{once(-1, "/a/"), {20, 0, "", time.Second}}, keys)
+}
 
 // play passes work to the detector, and describes its falls.
 func (d *detector) play(all ...work) string {
@@ -66,6 +72,11 @@ func TestDetector(t *testing.T) {
 		"again":           {100, []work{once(-40, "/a/"), once(40, "/a/"), once(-30, "/a/")}, "30 of 100 /a/ after 3"},
 		"two of them": {100, []work{once(-40, "/a/"), anHour, once(-30, "/b/")},
 			"40 of 100 /a/ after 1, 30 of 60 /b/ after 3"},
+		"routine before": {300, append(routine(18), once(-253, "/a/")), "253 of 282 /a/ after 379"},
+		"only routine":   {80, routine(20), "20 of 80 /a/ after 1"},
+		"a burst before": {300, []work{singly(18, "/a/"), updates, once(-253, "/a/")}, "271 of 300 /a/ after 1"},
+		"a folder among routine": {300, slices.Concat(routine(5), []work{once(-30, "/a/")}, routine(5),
+			[]work{once(-200, "/a/")}), "240 of 300 /a/ after 1"},
 	} {
 		d := detector{revision: 1, keys: c.keys}
 		if got := d.play(c.work...); got != c.want {
