@@ -4,6 +4,7 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/setup"
 )
 
@@ -21,6 +22,16 @@ func TestCheckNode(t *testing.T) {
 		s, err := setup.ParseSuccessor(value)
 		if err != nil || (checkNode(s) == nil) != isValid {
 			t.Errorf("%s: %v, %v", value, err, checkNode(s))
+		}
+	}
+}
+
+// The first command has renamed cp1, with a mistyped address.
+func TestCorrectedSuccessorNamesTheLostMember(t *testing.T) {
+	members, earlier := []config.Member{{Name: "cp4"}, {Name: "cp2"}}, []string{"cp1=cp4@10.0.9.9"}
+	for given, want := range map[string]string{"cp1": "cp4", "cp4": "cp4", "cp2": "cp2", "typo": "typo"} {
+		if got := findPresentName(given, members, earlier); got != want {
+			t.Errorf("%s: got %s, want %s", given, got, want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,6 +84,7 @@ func (b *Rebuild) askForSuccessors(ctx context.Context, facts RebuildFacts) (ans
 // placeSuccessors applies the values of --successor that no earlier call has applied.
 func (b *Rebuild) placeSuccessors(ctx context.Context, values []string) error {
 	var successors []setup.Successor
+	earlier := slices.Clone(b.note.Successors)
 	for _, value := range values {
 		s, err := setup.ParseSuccessor(value)
 		if err == nil && b.isStacked() {
@@ -94,11 +96,21 @@ func (b *Rebuild) placeSuccessors(ctx context.Context, values []string) error {
 		case b.hasExternalControlPlane():
 			return message.Usage("--successor %s: Kubernetes with an external etcd needs the old names and addresses", value)
 		case !slices.Contains(b.note.Successors, value):
+			s.Old = findPresentName(s.Old, b.run.Cluster.Settings.Members, earlier)
 			successors = append(successors, s)
 			b.note.Successors = append(b.note.Successors, value)
 		}
 	}
 	return b.editMembers(ctx, successors)
+}
+
+// findPresentName returns the name that a member has after the earlier values of --successor. So a command with a
+// corrected address can name the lost member again.
+func findPresentName(name string, members []config.Member, earlier []string) string {
+	if slices.ContainsFunc(members, func(m config.Member) bool { return m.Name == name }) {
+		return name
+	}
+	return cmp.Or(findNewNames(earlier)[name], name)
 }
 
 // refuseServingPredecessors returns an error if a machine that gets a successor still answers. Afterwards the

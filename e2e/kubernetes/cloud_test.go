@@ -241,6 +241,7 @@ func TestSuccessorWithoutStableEndpoint(t *testing.T) {
 	n.sh(t, "test ! -e /etc/kubernetes/pki")
 	c.workers[0].sh(t, "sed -i s/10.77.0.11/10.77.0.12/ /etc/kubernetes/kubelet.conf; systemctl restart kubelet")
 
+	n.run(t, "bash", "-ec", strings.Replace(repair, "@10.77.0.12", "@10.77.0.17", 1)+" --yes").Exits(t, command.ExitError)
 	t.Log(n.run(t, "bash", "-ec", repair+" --yes").Exits(t, command.ExitOK))
 	c.checkRebuilt(t, containers)
 }
