@@ -25,7 +25,7 @@ func (t Target) checkAgents(ctx context.Context, r *Result, wait time.Duration) 
 		r.add(findingOfError(message.UnknownSeverity, ProblemAgents, "agents", err))
 		return
 	}
-	t.verifyAgents(ctx, r, configured, t.readRecordsAfterBreak(ctx, r, configured), wait)
+	t.verifyAgents(ctx, r, t.withRecall(ctx, r, configured), t.readRecordsAfterBreak(ctx, r, configured), wait)
 }
 
 // verifyAgents adds the verdicts on agents, which are compared with their records, and the problems that they show.

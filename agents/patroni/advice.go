@@ -167,8 +167,8 @@ func (r *release) adviseMissing(s *sample, h hold, c choice) string {
 	case r.givesUp && c.best == nil && !slices.ContainsFunc(c.missing, r.mayCome):
 		waits = risk + ". No node that answers has data, so none can be promoted"
 	case r.givesUp:
-		waits = risk + ". It may still start. To give it up, stop its Patroni, copy its data directory, and run " +
-			"the restore again with --accept-unverified " + s.scope.word()
+		waits = risk + ". It may still start. To give it up, stop its Patroni, copy its data directory, and " +
+			"repeat this command if it has ended by then"
 	case r.identified:
 		waits += ". In this call, the flag has accepted only the system identifier: if you repeat it, it gives rows up"
 	case later != nil && len(later.AcceptUnverified) > 0:
@@ -228,6 +228,9 @@ func (p *proof) next(v agents.Verdict) string {
 	switch s, nodes := p.now.scope, p.base.atRisk(p.now.answers, p.release.furthest, nil, p.done.Gone); {
 	case v.Verdict == agents.DataLossSuspected || p.base.findGap(p.now) != nil:
 		return p.adviseAfterLoss(cmp.Or(p.loss(p.now).node, "the node that was further"))
+	case v.Degraded != "" && len(p.silentAtRisk()) > 0:
+		return adviseCopy(p.silentAtRisk()) + ". Then start Patroni on " + strings.Join(p.now.silentLabels(), ", ") +
+			", or see why it cannot be asked: `systemctl status patroni` there"
 	case v.Degraded != "" && len(p.now.silent()) > 0:
 		return "unless its restart is planned, start Patroni on " + strings.Join(p.now.silentLabels(), ", ") +
 			", or see why it cannot be asked: `systemctl status patroni` there"

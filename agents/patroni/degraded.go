@@ -16,7 +16,11 @@ func (p *proof) describeDegraded(v agents.Verdict) string {
 
 	var wrong []string
 	if silent := p.now.silentLabels(); len(silent) > 0 { // the other checks fail for this reason
-		wrong = append(wrong, "a replica is down, or cannot be asked: "+strings.Join(silent, ", "))
+		kind := "a replica"
+		if len(p.silentAtRisk()) > 0 {
+			kind = "a node that may have rows of its own"
+		}
+		wrong = append(wrong, kind+" is down, or cannot be asked: "+strings.Join(silent, ", "))
 	} else {
 		for _, c := range v.Checks {
 			if !c.OK && c.Detail != "" {

@@ -60,6 +60,8 @@ type Scope struct {
 	names        map[string]string // of the nodes that the run knows, by URL
 	size         int               // see hold.Size
 
+	stored iter.Seq[[]agents.Record] // see [Scope.Recalling]; can be nil
+
 	isInPods   bool // the keys are annotations of Kubernetes objects; see pods_scope.go
 	isFound    bool // the scope is not configured; see found.go
 	isAccepted bool // --accept-unverified names the found scope, so it is held only if a node answers the plan

@@ -47,7 +47,7 @@ func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 		known.Then = readScope(a.dir, done.Backup.Keys(a.dir)).lastPromotion()
 	}
 	p := &proof{Scope: a.withAgentsOf(known, base.Missing...), done: done, base: known, first: map[string]float64{},
-		written: map[int64]nodeState{}, release: a.newRelease(known, done)}
+		written: map[int64]nodeState{}, followed: map[follower]bool{}, release: a.newRelease(known, done)}
 	if done.Confirmed {
 		p.release.confirmed = base.Unreported
 	}
@@ -63,6 +63,7 @@ func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 		if ctx.Err() == nil {
 			if err == nil {
 				p.release.advance(ctx, s)
+				p.noteFollowers(ctx, s)
 				if p.slots == nil {
 					p.slots = p.checkSlots(ctx, s)
 				}
@@ -220,6 +221,7 @@ type proof struct {
 	absent   []answer            // nodes that are left out of the checks
 	unasked  []string            // and those of which only the name is known
 	written  map[int64]nodeState // by timeline, the furthest answer of a primary
+	followed map[follower]bool   // see noteFollowers
 	writable *float64            // seconds from healthy etcd since which a primary accepts writes, nil if unknown
 	writer   string              // that primary
 	slots    *agents.Check       // see checkSlots
@@ -486,7 +488,7 @@ func (p *proof) loss(s *sample) lossVerdict {
 			"which %s had reported, is unknown", final, m.Position.Timeline, m.Position, m.Node)
 	}
 	if why := p.whyIncomparable(); why != "" {
-		if bound := p.base.boundLoss(leader); bound != "" {
+		if bound := p.base.boundLoss(leader, p.done.IsReinstated); bound != "" {
 			return lossOf(agents.Converged, "%s. A later loss is unknown: %s", bound, why)
 		}
 		return lossOf(agents.Converged, "at %s, and before the restore at %s; but %s, so loss is unknown", final, want, why)

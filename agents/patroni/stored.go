@@ -206,8 +206,8 @@ func (g gap) String() string {
 }
 
 // boundLoss returns which rows the leader is known to have, and when others may have been written; or "" without a
-// mark. It requires that the leader lacks no WAL of the marks and of the gate.
-func (b baseline) boundLoss(leader answer) string {
+// mark. It requires that the leader lacks no WAL of the marks and of the gate. A reinstated scope has not lost etcd.
+func (b baseline) boundLoss(leader answer, isReinstated bool) string {
 	if len(b.Marks) == 0 || !b.Marks[0].isOf(leader.SystemID) {
 		return ""
 	}
@@ -226,6 +226,8 @@ func (b baseline) boundLoss(leader answer) string {
 	}
 	lost := time.Unix(b.lostAt(), 0) // can be late, because a node does not notice the loss at once
 	switch {
+	case isReinstated:
+		return known
 	case b.lostAt() == 0 || lost.Add(b.TTL).Before(until):
 		return known + ", and when etcd was lost is unknown"
 	case m.Node == leader.name || m.Position.Timeline < b.Furthest.Timeline:

@@ -181,6 +181,11 @@ func TestUnknownLossIsBounded(t *testing.T) {
 			agents.Converged || !strings.HasPrefix(detail, want) || !strings.Contains(detail, "db2 does not answer") {
 			t.Errorf("%+v, want %s", got, want)
 		}
+
+		p.done.IsReinstated = true
+		if got := p.loss(s); strings.Contains(got.detail, "etcd") {
+			t.Errorf("a removed scope has not lost etcd: %s", got.detail)
+		}
 	}
 }
 
