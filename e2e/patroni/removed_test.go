@@ -3,6 +3,7 @@ package patroni
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -45,6 +46,37 @@ func TestRemovedScopeKeepsItsPrimary(t *testing.T) {
 	}
 	l.writer.more(20)
 	l.accounted("b")
+}
+
+// Only the backup shows what a node was before it went down. A replica of the present leader can simply be started. The
+// last primary of a scope that a lagging node has created anew would lose its rows.
+func TestCheckAdvisesACopyOfTheLastPrimary(t *testing.T) {
+	need.Tier(t, need.Nightly)
+	t.Parallel()
+	l := newLab(t, labOptions{twoNodes: true})
+	advisesCopy := func() bool {
+		r := l.requorum("check", "dcs", "--wait", "10s", "-o", "json").Exits(t, command.ExitError)
+		return strings.Contains(r.Stdout, "copy the data directory")
+	}
+	l.writer.more(50)
+	l.switchover("b")
+	l.until("a to register its timeline", func() bool { return strings.Contains(l.get("members/a"), `"timeline":2`) })
+	l.backup()
+
+	l.node("a").kill()
+	etcdtest.Delete(t, l.client(), l.key("members/a"))
+	if advisesCopy() {
+		t.Error("check advises to copy a replica that has followed the leader")
+	}
+
+	l.writer.more(50)
+	l.node("b").kill()
+	etcdtest.Delete(t, l.client(), l.key(""), clientv3.WithPrefix())
+	l.node("a").start()
+	l.registeredAsPrimary("a")
+	if !advisesCopy() {
+		t.Error("check advises to start the last primary without a copy")
+	}
 }
 
 // leadOtherScope writes the position of another scope ten times a second, as long as its leader key is unchanged. The
