@@ -1,6 +1,7 @@
 package patroni
 
 import (
+	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
@@ -60,7 +61,12 @@ func TestCheckAdvisesACopyOfTheLastPrimary(t *testing.T) {
 	}
 	l.writer.more(50)
 	l.switchover("b")
-	l.until("a to register its timeline", func() bool { return strings.Contains(l.get("members/a"), `"timeline":2`) })
+	l.until("a to register the new timeline", func() bool {
+		var member report
+		_ = json.Unmarshal([]byte(l.get("members/a")), &member) // no timeline without a registration
+		leader, _ := l.node("b").ask("/patroni")
+		return member.Timeline > 1 && member.Timeline == leader.Timeline
+	})
 	l.backup()
 
 	l.node("a").kill()
