@@ -109,10 +109,12 @@ func TestInitAdoptsBackupsByFlags(t *testing.T) {
 	t.Parallel()
 	inPrivate(t, namesScript(t)+`
 etcdctl put changed before; serve $flags; job=$!
+backups() { find b -name manifest.json | wc -l; }
+for i in $(seq 600); do [ $(backups) -gt 0 ] && break; sleep .1; done
 code unnamed requorum init $flags --unencrypted; test ! -e requorum.yaml
 eval $(grep -m 1 '^ *requorum init' shown); names adopted
 echo protected: $(requorum list -o json | grep -c '"protected": true')
-backups() { find b -name manifest.json | wc -l; }; before=$(backups); kill -USR1 $job
+before=$(backups); kill -USR1 $job
 for i in $(seq 600); do [ $(backups) -gt $before ] && break; sleep .1; done
 etcdctl put changed later; captured default 3; kill $job; code job wait $job
 code check requorum check; lose
