@@ -29,11 +29,7 @@ func publish(ctx context.Context, s Named, snap catalog.Snapshot, objects []cata
 
 // isGone reports whether the store answers that it has no such object. No other error undoes a confirmation.
 func isGone(ctx context.Context, s storage.Store, key string) bool {
-	body, err := s.Get(ctx, key, 0)
-	if err == nil {
-		_ = body.Close() // nothing was read
-	}
-	return provesMissing(err)
+	return provesMissing(storage.ProbeRead(ctx, s, key))
 }
 
 // objectsOf returns the objects that a manifest names.
