@@ -174,7 +174,7 @@ func refuseDistribution(d kube.Distribution, cluster string) error {
 		After("get the configuration back with requorum config recover"))
 }
 
-// useEditedFile makes the configuration of an earlier repair that of the call, if the operator has edited it.
+// useEditedFile lets the call use the configuration of an earlier repair, if the operator has edited it.
 func (r *Run) useEditedFile(flags config.Flags, found *setup.FoundCluster) (isUsed bool, _ error) {
 	file, err := setup.FindEditedRepair(flags, found)
 	if file != "" {

@@ -115,7 +115,7 @@ func (c *cluster) replaceHealthy(name string) Remedy {
 	return remedy
 }
 
-// offerNodeRemoval returns the command that makes room for kubeadm join, if the cluster can be that of kubeadm.
+// offerNodeRemoval returns the command that makes room for kubeadm join, if kubeadm may run this etcd.
 func (c *cluster) offerNodeRemoval(names []string) []message.Choice {
 	if !c.Kubernetes {
 		return nil

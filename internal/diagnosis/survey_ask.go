@@ -25,7 +25,7 @@ func (o Survey) askAgain(ctx context.Context, c *etcd.Client) Survey {
 	var health []etcd.MemberHealth
 	var reading sync.WaitGroup
 	reading.Go(func() { health = asked.Health(ctx) }) // at the same time, because members can hang
-	statuses, _ := asked.Status(ctx)                  // the error is that of ctx
+	statuses, _ := asked.Status(ctx)                  // it fails only if ctx ends
 	reading.Wait()
 	for at, endpoint := range c.Endpoints() {
 		isKept := func(s etcd.MemberStatus) bool { return s.Endpoint == endpoint && s.IsUnresponsive() }

@@ -55,7 +55,7 @@ type Plan struct {
 	Kept []string `json:"kept,omitempty"`
 	// StartOver has the steps to a control plane that works, if the files replace the CA of its certificates.
 	StartOver string `json:"-"`
-	// Endpoint is that of the control plane, if there are NewMachines.
+	// Endpoint is where workers reach the control plane, if there are NewMachines.
 	Endpoint kube.Endpoint `json:"-"`
 
 	run string
