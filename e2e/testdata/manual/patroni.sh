@@ -44,6 +44,6 @@ wait $repair
 adds_row
 
 lose etcd1
-rm -r etcd1.before-* backups/*
+rm -r backups/*
 enter 'requorum restore --empty' etcd
 adds_row
