@@ -26,6 +26,7 @@ import (
 	"github.com/requorum/requorum/config"
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/archive"
+	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/diagnosis"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/cloud"
@@ -351,6 +352,9 @@ func (s *simulation) makePast() {
 		if s.cloud == "azure" && left <= cl.ChangesFor()+2*day { // it shows no locks, so expire tries to join these
 			s.writer.Trust = captured.Trust
 		}
+		if left <= day+time.Hour { // serve stores no search result unless it can read these
+			s.writer.Trust, s.writer.Recipients = captured.Trust, captured.Recipients
+		}
 		for range time.Hour / step {
 			first := s.member.revision() + 1
 			if time.Sleep(step); s.isBusy {
@@ -360,10 +364,21 @@ func (s *simulation) makePast() {
 	}
 }
 
-// putChanges stores an object without rows.
+// putChanges stores an object with the writes of the member.
 func (s *simulation) putChanges(captured *archive.Archive, stream *archive.Stream, span archive.Span) {
 	label := archive.Label{Span: span, Time: time.Now(), Tag: stream.ClusterID}
-	s.writer.Begin("")
+	rowAt := func(revision int64) []byte {
+		row, err := dbfile.RowOf(nil, writeAt(revision))
+		s.must(err)
+		return row
+	}
+	var before archive.Digest
+	before.Add(rowAt(span.First - 1))
+	s.writer.Begin(before.Sum())
+	for revision := span.First; revision <= span.Last; revision++ {
+		s.writer.Revision(revision, label.Time, false)
+		s.writer.Row(rowAt(revision), false)
+	}
 	object, err := s.writer.End(stream, label)
 	s.must(err)
 	_, err = captured.Stores[0].Put(s.t.Context(), stream.Key(label), bytes.NewReader(object))
